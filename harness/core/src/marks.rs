@@ -84,13 +84,16 @@ marks! {
     follower: Option<bool> = FLAG;
     /// The step takes the standby at this position, counted from 0, for at least as long as a failover has taken.
     standby: Option<usize> = "a number";
-    /// The step takes the one of these nodes that says it leads. If none does, a partition takes them in turn, until the
-    /// others cannot write without one.
+    /// The step takes the one of these nodes that says it leads. If none does, a partition or a pause takes them in
+    /// turn, until the others cannot write without one.
     leader_among: Vec<usize> = NODES;
     /// Whether its node gets a burst of clients, and stays cut off while the next steps begin.
     deposes: Option<bool> = FLAG;
     /// Whether the step is for the other replicas of the node that the last step with `deposes` has cut off.
     after_deposing: Option<bool> = FLAG;
+    /// Whether the step takes the node of the failover that begins with it. When that ends, the node gets a burst of
+    /// clients, and the step lasts for its own time.
+    outlasts_failover: Option<bool> = FLAG;
     /// The nodes that `primary` stood for when a fault on links was aimed. Plans never have it.
     primaries: Option<Vec<usize>> = NODES;
     /// The limits of a fault on a minority; the first has the nodes from which it is drawn.
@@ -139,7 +142,8 @@ impl Marks {
 
     /// Whether the run puts the nodes that it has chosen into `among`, to take the place of those that the step lists.
     pub fn is_aimed_by_run(&self) -> bool {
-        self.standby.is_some() || !self.leader_among.is_empty() || self.after_deposing == Some(true)
+        let follows_failover = self.after_deposing.or(self.outlasts_failover) == Some(true);
+        self.standby.is_some() || !self.leader_among.is_empty() || follows_failover
     }
 
     /// Checks that the conditions can be waited for.

@@ -1,7 +1,8 @@
 //! Which stages of its plan a run has completed, and what brings back the others.
 
 use ordeal_core::{
-    BURST_STAGE, Event, FaultReport, Injection, Marks, Plan, RANDOM_STAGE, Reach, StageSpan, Timeline,
+    BURST_STAGE, Condition, Event, FaultReport, Injection, Marks, Plan, RANDOM_STAGE, Reach, RunEvent,
+    StageSpan, Timeline,
 };
 
 use crate::obligations::clauses::attempts;
@@ -43,6 +44,7 @@ impl Stages {
             stages.add(
                 name,
                 plan,
+                events,
                 &Vec::from_iter(injections.iter().filter(is_in_it)),
                 &Vec::from_iter(attempts.iter().map(|it| &it.report).filter(is_its_step)),
             );
@@ -50,7 +52,14 @@ impl Stages {
         Some(stages)
     }
 
-    fn add(&mut self, name: &str, plan: &Plan, injections: &[&Injection], reports: &[&FaultReport]) {
+    fn add(
+        &mut self,
+        name: &str,
+        plan: &Plan,
+        events: &[Event],
+        injections: &[&Injection],
+        reports: &[&FaultReport],
+    ) {
         let skipped = Vec::from_iter(reports.iter().filter(|report| report.was_skipped()));
         let steps =
             Vec::from_iter(plan.faults.iter().filter(|step| step.marks.stage.as_deref() == Some(name)));
@@ -76,7 +85,13 @@ impl Stages {
             _ if reports.iter().all(|report| Reach::of(&report.seen).unused.is_some()) => {
                 "the system sent nothing over the links of its faults".to_owned()
             }
-            _ => return self.completed.push(name.to_owned()),
+            _ => {
+                self.completed.push(name.to_owned());
+                let Some(ms) = waited_in_vain_ms(events, injections).filter(|_| needs_all_steps) else {
+                    return;
+                };
+                format!("without the node that seems to lead, the others wrote nothing for {} s", ms / 1_000)
+            }
         };
         self.lacking.push((name.to_owned(), why));
     }
@@ -100,6 +115,16 @@ impl Stages {
     }
 }
 
+/// How long one of these faults has waited for writes that did not come.
+fn waited_in_vain_ms(events: &[Event], injections: &[&Injection]) -> Option<u64> {
+    let is_meanwhile =
+        |event: &&Event| injections.iter().any(|it| (it.from_ns..=it.healing_ns).contains(&event.time));
+    events.iter().filter(is_meanwhile).find_map(|event| match RunEvent::of(event)? {
+        RunEvent::Waited { condition: Condition::Writes, for_ms, met: false } => Some(for_ms),
+        _ => None,
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use ordeal_core::{FaultStep, HarnessEvent, Phase, Plan};
@@ -111,10 +136,10 @@ mod tests {
 
     /// A kill at random, and two outages of 15 s. Each entry of `lasted_ms` is the injection of one of these steps.
     fn stages(lasted_ms: &[u64]) -> Stages {
-        stages_with(lasted_ms, &Reach::default())
+        stages_with(lasted_ms, &Reach::default(), &[])
     }
 
-    fn stages_with(lasted_ms: &[u64], reach: &Reach) -> Stages {
+    fn stages_with(lasted_ms: &[u64], reach: &Reach, others: &[Event]) -> Stages {
         let step = |(stage, for_ms)| {
             FaultStep::marked("kill", json!({ "nodes": [0], "stage": stage }), 0, for_ms).unwrap()
         };
@@ -140,7 +165,20 @@ mod tests {
                 HarnessEvent::Healed(report).at(now_ms * MS),
             ]);
         }
+        events.extend_from_slice(others);
+        events.sort_by_key(|event| event.time);
         Stages::of(&plan, &events).unwrap()
+    }
+
+    #[test]
+    fn a_stage_in_which_nobody_took_over_is_tested_only_in_part() {
+        let waited = RunEvent::Waited { condition: Condition::Writes, for_ms: 12_000, met: false };
+        let stages = stages_with(&[100, 15_000, 15_000], &Reach::default(), &[waited.at(15_000 * MS)]);
+        let phrase = &stages.lacking_in_words()[1];
+        assert!(
+            phrase.starts_with("a part of the stage outage") && phrase.ends_with("for 12 s)"),
+            "{phrase}"
+        );
     }
 
     #[test]
@@ -148,6 +186,7 @@ mod tests {
         let idle = stages_with(
             &[100, 15_000, 15_000],
             &Reach { unused: Some("why".to_owned()), ..Reach::default() },
+            &[],
         );
         assert!(idle.completed.is_empty());
         assert!(idle.lacking_in_words()[1].contains("random, outage (the system sent nothing"));

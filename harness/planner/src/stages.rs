@@ -24,6 +24,7 @@ mod script;
 mod slow_calls;
 mod split;
 pub(crate) mod stage;
+mod stale_leader;
 mod standbys;
 mod store_restart;
 pub(crate) mod table;

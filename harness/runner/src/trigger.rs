@@ -110,20 +110,8 @@ async fn new_primary(cluster: &dyn Cluster, wanted: Option<usize>) -> Result<usi
     }
 }
 
-/// Waits until `count` nodes other than these are primary. `false` if the target cannot tell.
-pub(crate) async fn other_primaries(cluster: &dyn Cluster, nodes: &[usize], count: usize) -> bool {
-    loop {
-        let begun = Instant::now();
-        let Some(primaries) = cluster.primaries().await else { return false };
-        if primaries.iter().filter(|primary| !nodes.contains(primary)).count() >= count {
-            return true;
-        }
-        pause_after(begun).await;
-    }
-}
-
 /// Waits after a query for the primary that began then.
-async fn pause_after(begun: Instant) {
+pub(crate) async fn pause_after(begun: Instant) {
     tokio::time::sleep(
         (begun.elapsed() * (QUERY_SHARE - 1)).clamp(QUERY_INTERVAL_MIN, in_real_time(QUERY_INTERVAL_MAX)),
     )

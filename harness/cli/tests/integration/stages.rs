@@ -43,7 +43,7 @@ fn only_the_selected_stages_run_and_the_others_are_not_tested() {
         .call("run iot --nodes 3 --rate 50 --stages failover --out run")
         .exits(0)
         .says("stages: failover\n")
-        .says("the stages burst, availability, random, power-loss, double-failover, split,")
+        .says("the stages burst, availability, random, power-loss, stale-leader, double-failover, split,")
         .says("broken-connections (leave out `--stages`)");
 }
 
@@ -96,6 +96,24 @@ fn a_deposed_leader_gets_many_writes_and_its_successor_fails_before_the_healing(
     let killed = &history[place("inject", "kill")]["value"]["effects"]["stopped"];
     assert!(matches!(&killed.as_array().unwrap()[..], [successor] if successor != deposed), "{killed}");
     assert!(place("inject", "kill") < place("heal", "partition"));
+}
+
+#[test]
+#[ignore = "long"]
+fn a_paused_leader_wakes_to_a_burst_while_it_is_cut_off() {
+    let dir = raft_without_primary("");
+    dir.call("run --target . --promise probes=none --stages stale-leader --out run").exits(0);
+    let history = dir.json_lines("run/history.jsonl");
+    let end = history.iter().position(|it| it["f"] == "phase" && it["value"] == "heal").unwrap();
+    let last = |f: &str, fault: &str| {
+        history[..end].iter().rposition(|it| it["f"] == f && it["value"]["fault"] == fault).unwrap()
+    };
+    let paused = &history[last("inject", "pause")]["value"]["effects"]["suspended"][0];
+    let cut = history[last("inject", "partition")]["value"]["installed"]["cut"].as_array().unwrap();
+    assert!(cut.len() == 4 && cut.iter().all(|link| link[0] == *paused || link[1] == *paused), "{cut:?}");
+    let burst = history.iter().rposition(|it| it["f"] == "burst" && it["value"]["node"] == *paused).unwrap();
+    assert!(last("inject", "partition") < burst && burst < last("heal", "partition"));
+    assert!(last("heal", "pause") < last("heal", "partition"));
 }
 
 #[test]

@@ -41,7 +41,8 @@ pub(crate) fn clients(plan: &Plan, may_add_clients: bool) -> Result<u16, LeftOut
 /// Sets the clients of a run with these stages. A server that a step slows down or deposes gets them even without this stage.
 pub(crate) fn record(settings: &mut Settings, clients: Option<u16>, stages: &[&str], steps: &[FaultStep]) {
     let Some(clients) = clients else { return };
-    let has_crowd = steps.iter().any(|step| !step.marks.crowded.is_empty() || step.marks.deposes.is_some());
+    let mut marks = steps.iter().map(|step| &step.marks);
+    let has_crowd = marks.any(|it| !it.crowded.is_empty() || it.deposes.or(it.outlasts_failover).is_some());
     if stages.contains(&BURST_STAGE) {
         settings.burst_clients = Some(clients);
     } else {

@@ -25,16 +25,17 @@ const ELECTION_MS: u64 = 4_000;
 
 fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     let mut script = Script::new(facts, "double failover");
-    let possible = facts.possible_leaders(&mut script.rng);
+    let mut possible = facts.possible_leaders(&mut script.rng);
     let quorums = facts.quorums(&mut script.rng);
+    let replicas = quorums.concat();
+    possible.retain(|node| replicas.contains(node));
     if quorums.is_empty() || !facts.can_fail_over() && possible.is_empty() {
         return Err(LeftOut::Unsuited);
     }
     facts.may_be_unavailable()?;
     if let Some(step) = script.add_failover("partition", &possible, CUT_OFF_MS) {
         step.marks.deposes = Some(true);
-        // The run narrows these down to the other replicas of the deposed leader.
-        let replicas = quorums.concat();
+        // The run narrows the nodes and links down to the other replicas of the deposed leader.
         let links = Vec::from_iter(quorums.iter().flat_map(|group| links_within(group)));
         let successor = if possible.is_empty() { Primary } else { Nodes(&replicas) };
         let at_ms = script.end_ms();

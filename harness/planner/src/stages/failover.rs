@@ -8,11 +8,11 @@ use super::stage::{Facts, LeftOut, Stage, Steps};
 pub(super) const STAGE: Stage = Stage {
     name: FAILOVER_STAGE,
     about: "The primary is cut off, paused and killed, each time until another node has taken over. If nobody says \
-            who leads, each replica is cut off in turn until the others write.",
+            who leads, each replica is cut off and paused in turn until the others write.",
     plan,
 };
 
-/// A partition is first, because only there the former primary keeps working.
+/// A partition is first, because only there the former primary keeps working. A kill is too slow to try each node.
 const FAULTS: [&str; 3] = ["partition", "pause", "kill"];
 /// The planned time of a failover. It lasts longer if the system needs that.
 const FAILOVER_MS: u64 = 1_000;
@@ -26,7 +26,7 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
         return Err(LeftOut::Unsuited);
     }
     let is_named = possible.is_empty() || facts.may_name_leader;
-    for fault in if is_named { &FAULTS[..] } else { &FAULTS[..1] } {
+    for fault in if is_named { &FAULTS[..] } else { &FAULTS[..2] } {
         script.add_failover(fault, &possible, FAILOVER_MS);
     }
     let duration_ms = script.end_ms();

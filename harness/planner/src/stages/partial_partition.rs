@@ -1,4 +1,6 @@
 //! Two groups of replicas cannot reach each other, but both reach one more node. So each may count a majority.
+//!
+//! Replicas may exchange nothing with each other, so one of them also loses its links to the rest of the system.
 
 use ordeal_nemesis::Argument::{Clients, Links, Nodes, Percent};
 
@@ -8,7 +10,7 @@ use super::stage::{Facts, LeftOut, Stage, Steps};
 pub(super) const STAGE: Stage = Stage {
     name: "partial-partition",
     about: "Of three replicas or more, two groups cannot reach each other, but both reach a third: twice for 6 s. \
-            Clients that route their requests lose one replica too.",
+            Other nodes, and clients that route their requests, lose one replica too.",
     plan,
 };
 
@@ -24,13 +26,17 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
         return Err(LeftOut::Unsuited);
     }
     facts.may_be_unavailable()?;
+    let mut others = facts.lasting_nodes();
+    others.retain(|node| !groups.iter().any(|replicas| replicas.contains(node)));
     for _ in 0..TURNS {
-        let links = Vec::from_iter(groups.iter().flat_map(|replicas| links_around_the_first(replicas)));
+        let lost = groups[0][1];
+        let mut links = Vec::from_iter(groups.iter().flat_map(|replicas| links_around_the_first(replicas)));
+        links.extend(others.iter().map(|&other| (lost, other)));
         let at_ms = script.end_ms();
         script.append_long("partition", &[Links(&links)], TURN_MS);
         if facts.topology.client_routes()
             && let Some(step) =
-                script.add(&["loss"], &[Percent(100), Clients, Nodes(&groups[0][1..2])], at_ms, TURN_MS)
+                script.add(&["loss"], &[Percent(100), Clients, Nodes(&[lost])], at_ms, TURN_MS)
         {
             step.marks.extra = Some(true);
         }

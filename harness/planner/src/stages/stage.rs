@@ -9,8 +9,6 @@ use ordeal_nemesis::{Argument, Fault, Kind, Setting};
 use crate::allowed::AllowedFaults;
 
 pub(super) const WITHOUT_LIMITS: &str = "leave out `--max-outage` and `availability`";
-/// With fewer replicas, the others are no majority.
-const QUORUM_MIN: usize = 3;
 
 /// A named part of a run.
 pub struct Stage {
@@ -98,17 +96,17 @@ impl Facts<'_> {
         has_primary && self.initial_members() > 1 && self.has_writes
     }
 
-    /// The replicas that could elect a leader, in a random order, if the target cannot name its primary.
+    /// The replicas of which one could lead, in a random order, if the target cannot name its primary.
     pub(super) fn possible_leaders(&self, rng: &mut Rng) -> Vec<usize> {
         if self.setting.has_primary || !self.has_writes || self.properties.reads == Reads::Eventual {
             return Vec::new();
         }
-        self.quorums(rng).concat()
+        self.replicas(rng).concat()
     }
 
     /// The nodes of each role that has a majority without one of them, in a random order.
     pub(super) fn quorums(&self, rng: &mut Rng) -> Vec<Vec<usize>> {
-        self.replicas(rng).into_iter().filter(|replicas| replicas.len() >= QUORUM_MIN).collect()
+        self.replicas(rng).into_iter().filter(|replicas| replicas.len() >= Topology::REPLICAS_MIN).collect()
     }
 
     /// Why a stage that must know the leader is left out, if no node can say who leads.

@@ -4,7 +4,7 @@ use super::stage::Stage;
 use super::{
     availability, broken_connections, burst, dependency_faults, double_failover, failover, hang,
     interrupted_writes, jitter, lock_holders, long_partition, outage, partial_partition, power_loss, random,
-    slow_calls, split, standbys, store_restart,
+    slow_calls, split, stale_leader, standbys, store_restart,
 };
 
 /// All stages in the order of time, each with its priority. A budget is spent on the lowest number first.
@@ -17,6 +17,7 @@ pub static STAGES: &[(Stage, u8)] = &[
     (failover::STAGE, 2),
     (random::STAGE, 3),
     (power_loss::STAGE, 12),
+    (stale_leader::STAGE, 20),
     (double_failover::STAGE, 18),
     (dependency_faults::STAGE, 4),
     (interrupted_writes::STAGE, 5),

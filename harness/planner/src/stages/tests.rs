@@ -88,10 +88,10 @@ fn each_stage_has_its_own_name_and_priority() {
 fn each_system_gets_its_stages_and_each_step_names_one() {
     let expected = [
         "burst random partial-partition long-partition",
-        "burst failover random double-failover split partial-partition standbys",
-        "burst random dependency-faults outage hang split store-restart",
-        "burst availability failover random double-failover split partial-partition standbys",
-        "burst failover random double-failover dependency-faults split partial-partition standbys",
+        "burst failover random stale-leader double-failover split partial-partition standbys",
+        "burst failover random stale-leader dependency-faults outage hang split store-restart",
+        "burst availability failover random stale-leader double-failover split partial-partition standbys",
+        "burst failover random stale-leader double-failover dependency-faults split partial-partition standbys",
     ];
     for (system, expected) in systems().iter().zip(expected) {
         let plan = plan(system, "", |_| {});
@@ -116,7 +116,7 @@ fn a_longer_budget_loses_no_stage() {
             };
             let all = stages(&planned(None));
             let mut before = Vec::new();
-            for seconds in [3, 9, 10, 14, 19, 25, 33, 42, 50, 60, 75, 100, 180] {
+            for seconds in [3, 9, 10, 14, 19, 25, 33, 42, 50, 60, 75, 100, 180, 240] {
                 let plan = planned(Some(seconds));
                 let now = stages(&plan);
                 assert!(
@@ -265,7 +265,7 @@ fn only_the_selected_stages_run() {
     assert_eq!(remedy(&outage, "random").unwrap(), "leave out `--stages`");
     for (lines, selected, expected) in [
         ("", "outrage", "there is no stage `outrage`"),
-        ("", "failover", "is not for this system"),
+        ("", "double-failover", "is not for this system"),
         ("duration = '15s'", "outage", "give `--for 18s`"),
         ("faults = 'kill(api)'", "outage", "list `kill` in `--faults`"),
         ("faults = 'none'", "random", "has no faults"),
@@ -354,6 +354,16 @@ fn a_partial_partition_leaves_another_node_in_the_middle_each_time() {
 }
 
 #[test]
+fn a_partial_partition_of_servers_also_cuts_one_off_from_its_store() {
+    let plan = plan(&servers(3), "", |_| {});
+    for step in steps(&plan, "partial-partition") {
+        let pairs: Vec<[usize; 2]> = serde_json::from_value(step.args["pairs"].clone()).unwrap();
+        assert_eq!((pairs.len(), pairs.iter().filter(|pair| pair[1] == 3).count()), (4, 1), "{pairs:?}");
+    }
+    assert_eq!(kinds(&plan, "partial-partition").len(), 2);
+}
+
+#[test]
 fn only_a_contract_or_a_written_claim_brings_the_power_loss_and_clock_faults() {
     let machine = ordeal_nemesis::machine();
     let patients = ("patients", format!("nodes = 5\n{NODE}"));
@@ -399,11 +409,12 @@ fn a_store_restarts_after_the_last_kill_of_its_servers() {
 #[test]
 fn replicas_without_a_primary_are_cut_off_in_turn_and_the_rest_is_named() {
     let unnamed = plan(&("register", format!("nodes = 3\n{NODE}")), "", |_| {});
-    for stage in ["failover", "double-failover", "split"] {
+    for stage in ["failover", "stale-leader", "double-failover", "split"] {
         let first = steps(&unnamed, stage)[0];
         assert_eq!(BTreeSet::from_iter(&first.marks.leader_among), BTreeSet::from([&0, &1, &2]), "{stage}");
     }
-    assert_eq!(kinds(&unnamed, "failover"), ["partition"]);
+    assert_eq!(kinds(&unnamed, "failover"), ["partition", "pause"]);
+    assert_eq!(steps(&plan(&servers(2), "", |_| {}), "stale-leader")[0].marks.leader_among.len(), 2);
     let short = |system| stages(&plan(&system, "duration = '10s'", |_| {}));
     assert_eq!(short(("register", format!("nodes = 3\n{NODE}"))), ["burst", "random"]);
     assert_eq!(short(with_primary()), ["burst", "failover", "random"]);
@@ -509,8 +520,9 @@ fn holders_of_a_renewed_lock_are_cut_off_and_their_programs_paused_for_over_a_le
     assert!(steps(&with_programs, "lock-holders").iter().all(|step| step.for_ms > 2_000));
     assert!(with_programs.faults[0].at_ms > 16_000, "a lock is first held without faults");
     assert_eq!(kinds(&lock("", renewing), "lock-holders"), ["loss"]);
-    assert_eq!(kinds(&lock("", "lease-ms = 2000"), "lock-holders"), [""; 0]);
-    let long = lock("", "lease-ms = 30000\nrenews = true");
+    assert_eq!(kinds(&lock("", "lease-ms = 2000"), "lock-holders"), ["loss"]);
+    assert_eq!(kinds(&lock("", ""), "lock-holders"), [""; 0]);
+    let long = lock("", "lease-ms = 30000");
     assert_eq!(remedy(&long, "lock-holders").unwrap(), "configure a lease of at most 10 s");
 }
 

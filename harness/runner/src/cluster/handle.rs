@@ -32,6 +32,20 @@ impl Handle {
     pub(crate) fn after(&self, trigger: &Trigger, node: usize) -> Self {
         Handle(Arc::clone(&self.0), Some((trigger.clone(), node)))
     }
+
+    /// Asks for the primaries, without waiting for these nodes. `None` if the target cannot tell.
+    pub(crate) async fn primaries_without(&self, silent: &[usize]) -> Option<Vec<usize>> {
+        let primaries = self.0.primaries(self.0.target.leaders()?, silent).await;
+        if primaries.is_empty() && self.0.target.primary().is_none() && !self.0.shared.has_had_primary() {
+            return None;
+        }
+        if self.0.shared.set_primaries(&primaries) {
+            let nodes = primaries.iter().copied().map(names::node).collect();
+            // A failure of the journal ends the run elsewhere.
+            let _ = self.0.journal.note_run(RunEvent::Primaries { nodes }).await;
+        }
+        Some(primaries)
+    }
 }
 
 impl LocalCluster {
@@ -43,9 +57,10 @@ impl LocalCluster {
     }
 
     /// Asks the nodes that run. Starts again if one of them ends, because a lost machine never answers.
-    async fn primaries(self: &Arc<Self>, primary: &dyn Primary) -> Vec<usize> {
+    async fn primaries(self: &Arc<Self>, primary: &dyn Primary, silent: &[usize]) -> Vec<usize> {
         let has_ended = |&node: &usize| self.init_pid(node).is_none() && self.state(node).starts > 0;
         let mut down = Vec::from_iter((0..self.nodes.len()).filter(has_ended));
+        down.extend(silent);
         let mut ends = JoinSet::new();
         for node in (0..self.nodes.len()).filter(|&node| self.init_pid(node).is_some()) {
             let cluster = Arc::clone(self);
@@ -208,16 +223,7 @@ impl Cluster for Handle {
             if let Some((Trigger::Primary { .. }, node)) = self.1 {
                 return Some(vec![node]);
             }
-            let primaries = self.0.primaries(self.0.target.leaders()?).await;
-            if primaries.is_empty() && self.0.target.primary().is_none() && !self.0.shared.has_had_primary() {
-                return None;
-            }
-            if self.0.shared.set_primaries(&primaries) {
-                let nodes = primaries.iter().copied().map(names::node).collect();
-                // A failure of the journal ends the run elsewhere.
-                let _ = self.0.journal.note_run(RunEvent::Primaries { nodes }).await;
-            }
-            Some(primaries)
+            self.primaries_without(&[]).await
         })
     }
 

@@ -126,11 +126,20 @@ impl Driver {
         }
     }
 
-    /// How many primaries there are besides these nodes when the system has replaced them: as many as usual, if it has
-    /// enough other nodes.
-    fn successors(&self, hit: &[usize]) -> usize {
+    /// Waits until the system has replaced these nodes: it has as many other primaries as usual, if it has enough other
+    /// nodes. `false` if the target cannot tell.
+    async fn await_successors(&self, hit: &[usize]) -> bool {
         let others = self.cluster.0.members().len().saturating_sub(hit.len());
-        self.known_primaries().usual.len().min(others).max(1)
+        let count = self.known_primaries().usual.len().min(others).max(1);
+        let paused = Vec::from_iter(hit.iter().copied().filter(|node| self.injections.suspend(*node)));
+        loop {
+            let begun = Instant::now();
+            let Some(primaries) = self.cluster.primaries_without(&paused).await else { return false };
+            if primaries.iter().filter(|primary| !hit.contains(primary)).count() >= count {
+                return true;
+            }
+            trigger::pause_after(begun.into_std()).await;
+        }
     }
 
     async fn is_met(&self, expectation: &Expectation, mut stop: watch::Receiver<bool>) -> bool {
@@ -144,7 +153,7 @@ impl Driver {
         }
         let first = match condition {
             Condition::NewPrimary => tokio::select! {
-                found = trigger::other_primaries(&self.cluster, hit, self.successors(hit)) => found,
+                found = self.await_successors(hit) => found,
                 _ = stop.wait_for(|stopped| *stopped) => false,
             },
             Condition::Ready => {

@@ -155,6 +155,14 @@ impl Injections {
         self.state().injections.values().any(|entry| entry.effects.may_affect(Effect::DataDamaged, &name))
     }
 
+    /// Whether this node is paused.
+    pub(super) fn suspend(&self, node: usize) -> bool {
+        let name = names::node(node);
+        let suspends =
+            |entry: &Entry| entry.ticket.is_some() && entry.effects.may_affect(Effect::Suspended, &name);
+        self.state().injections.values().any(suspends)
+    }
+
     /// Whether this injection has not been healed yet.
     pub(super) fn is_active(&self, id: InjectionId) -> bool {
         self.state().injections[&id].ticket.is_some()

@@ -32,7 +32,7 @@ pub(crate) enum SpikeTarget {
     Writer,
     /// This one, which a fault slows down.
     Slow(usize),
-    /// This leader, which is cut off. It gets one write for each client of a burst, at once, before it resigns.
+    /// This former leader, which is cut off. It gets one write for each client of a burst, at once, before it resigns.
     Deposed(usize),
 }
 
