@@ -231,7 +231,10 @@ impl<'t> Analysis<'t> {
     /// Why a suspect does not count, if it does not. `is_disturbed`: whether a fault came near its key.
     fn excuse(&self, suspect: &Suspect<'t>, faults: &[(u64, u64)], is_disturbed: bool) -> Option<Excused> {
         let may_lag = self.spec.file.settle_ms > 0 && suspect.flaw == Flaw::StaleRead && !suspect.is_late;
+        let has_applied_error = suspect.case.fit == Fit::RefusedButApplied
+            && suspect.case.writes.iter().all(|it| it.exchange.is_success() || !it.exchange.is_refusal());
         Some(match suspect.symptom {
+            _ if has_applied_error && is_disturbed => Excused::ErrorInFault,
             _ if may_lag && is_disturbed => Excused::Lag,
             Symptom::Failure(failed) if faults.iter().any(|(from_ns, _)| *from_ns <= failed.ended_ns) => {
                 if is_disturbed {

@@ -75,8 +75,12 @@ pub(in crate::requests) fn is_judged(spec: &Specification<'_>, trial: &Trial) ->
     // Later requests take their values from the first answer, which may be a refusal with a link to an error page.
     let is_refused_setup =
         |it: &Exchange| spec.file.requests[it.step.request].kind == Kind::Setup && !spec.is_acknowledged(it);
+    // GraphQL reports even a lost database with the status 200. The key then lacks the state in which its race begins.
+    let has_failed =
+        |it: &Exchange| spec.file.requests[it.step.request].kind != Kind::Read && !spec.is_usual(it);
     trial.purpose.is_race()
         && !trial.writes.is_empty()
+        && !trial.lead.iter().any(has_failed)
         && trial.is_set_up(spec.file)
         && !trial.writes.iter().find(|it| it.is_success()).is_some_and(is_refused_setup)
 }

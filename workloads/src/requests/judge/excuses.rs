@@ -17,6 +17,8 @@ pub(super) enum Excused {
     KnownFailure,
     /// The state is right, but an answer near a fault is unusual.
     AnswerInFault,
+    /// A write near a fault has got GraphQL's `errors`, and taken effect.
+    ErrorInFault,
     /// The state is right, but an answer fits no order.
     OddAnswer,
     /// Only times or the order of lists differ, near a fault.
@@ -38,6 +40,9 @@ impl Excused {
             Excused::KnownFailure => (&ANSWERED, Undecidable("Such failures are accepted by `--known`")),
             Excused::AnswerInFault => {
                 (&SERIAL, Allowed("The state is right, and a fault may cause an unusual answer"))
+            }
+            Excused::ErrorInFault => {
+                (&SERIAL, Allowed("During a fault, GraphQL's `errors` leave the outcome open"))
             }
             Excused::OddAnswer => (&SERIAL, Allowed("`# @strict` makes that a violation")),
             Excused::Loose => {

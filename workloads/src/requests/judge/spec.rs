@@ -421,7 +421,7 @@ impl<'t> Specification<'t> {
     }
 
     /// Whether the request also gets such an answer when it is alone.
-    pub(super) fn is_usual(&self, exchange: &Exchange) -> bool {
+    pub(in crate::requests) fn is_usual(&self, exchange: &Exchange) -> bool {
         self.usual.contains(&(exchange.step.request, self.form(exchange)))
     }
 

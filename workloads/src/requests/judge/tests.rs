@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::analysis::Analysis;
 use super::doubt::Doubt;
 use super::evidence::Need;
+use super::excuses::Excused;
 use super::pairs::Pairs;
 use super::spec::Specification;
 use super::words;
@@ -214,4 +215,35 @@ fn a_request_that_a_fault_has_broken_is_no_race() {
             (!recovers).then_some(true)
         );
     }
+}
+
+#[test]
+fn an_error_with_the_status_200_during_a_fault_is_no_violation() {
+    let mut counter = Counter::new(0);
+    let error = json!({ "data": null, "errors": ["no database"] });
+    let keys = [
+        (Purpose::Replay, [json!({}), json!({})], 11),
+        (Purpose::Load, [error.clone(), json!({})], 10),
+        (Purpose::Load, [json!({}), error], 11),
+    ];
+    let mut send = |key: &str, purpose, answers: &[Value], total: u32| {
+        for (answer, (role, n)) in answers.iter().zip([(Role::Lead, 1), (Role::Write, 10)]) {
+            counter.record(key, purpose, role, RequestStep { request: ADD, n }, Ok(answer.clone()));
+        }
+        for role in [Role::Early, Role::Late] {
+            let answer = json!({ "total": total, "id": 0, "old": role == Role::Late });
+            counter.record(key, purpose, role, RequestStep { request: GET, n: 0 }, Ok(answer));
+        }
+    };
+    send("lead", Purpose::Replay, &[json!({})], 1);
+    for (at, (purpose, answers, total)) in keys.iter().enumerate() {
+        send(&format!("key-{at}"), *purpose, answers, *total);
+    }
+    let terms = Terms { has_faults: true, ..Terms::default() };
+    let spec = Specification::of(&counter.file, &counter.trials);
+    let analysis = Analysis::of(&spec, &counter.trials, &terms);
+    let conclusion = analysis.conclude(&[(0, u64::MAX)]);
+    assert!(conclusion.unconfirmed.is_empty() && analysis.unreplayed == 0);
+    assert!(conclusion.excused.keys().eq([&Excused::ErrorInFault]));
+    assert_eq!(analysis.conclude(&[]).unconfirmed.len(), 1);
 }

@@ -1,6 +1,6 @@
 //! What a run sends after the healing: the reads of all keys, and the evidence that the analysis lacks.
 //!
-//! Before faults, it sends the same. What is lacking then is the races themselves.
+//! Before faults, it races each pair, and sends the same evidence for that.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,18 +19,27 @@ use crate::requests::judge::spec::Specification;
 use crate::requests::terms::Terms;
 use crate::requests::trial::{Exchange, Purpose, Role, Sequence, Trial, Trials};
 
+/// Judging ends after this time plus a multiple of the run's time so far.
+const JUDGING_TIME: Duration = Duration::from_secs(60);
+const JUDGING_FACTOR: u32 = 4;
+/// The races before faults may take this much longer. The time for judging them begins when they have ended.
+const RACING_TIME: Duration = Duration::from_secs(240);
 /// After faults, so many replays in a row must succeed at each node, because a pool may still have stale connections.
 const CALM_REPLAYS: usize = 3;
-/// A race is tried again in so many batches at most.
+/// A race, or a request that keeps failing, is tried again in so many batches at most.
 const TRY_BATCHES_MAX: usize = 32;
 /// The pauses before keys are read again, while workers are still changing them.
 const REST_PAUSES_MS: [u64; 5] = [1_100, 2_000, 4_000, 8_000, 16_000];
 /// Pairs that lack races get so many further batches.
 const TOP_UPS_MAX: usize = 8;
 
-/// The steps after the healing, in their order.
+/// The steps before the faults, and those after the healing, in their order.
 #[derive(Clone, Copy)]
 enum Stage {
+    /// Races each pair, before the faults.
+    Races,
+    /// Goes on to the evidence for those races.
+    Raced,
     /// Waits until the service works again.
     Recovery,
     /// Sends the writes again that have a request id and an unknown outcome.
@@ -66,7 +75,16 @@ impl BatchSource for Judging {
         let file = Arc::clone(&self.replays.session.file);
         let spec = Specification::of(&file, trials);
         Ok(match self.stage {
-            Stage::Recovery => self.recover(trials, probe),
+            Stage::Races => {
+                self.stage = Stage::Raced;
+                self.top_up(&Analysis::of(&spec, trials, &self.terms.clone()), scenarios)
+            }
+            Stage::Raced => {
+                self.stage = Stage::Evidence;
+                self.deadline = deadline(trials);
+                Some(Batch::AtOnce(Vec::new()))
+            }
+            Stage::Recovery => self.recover(trials, &spec, probe),
             Stage::Repeats => {
                 self.stage = Stage::Reads;
                 Some(Batch::OneAtATime(trials.all.iter().filter_map(|it| repeats(&spec, it)).collect()))
@@ -93,12 +111,12 @@ impl BatchSource for Judging {
 }
 
 impl Judging {
-    pub(super) fn new(replays: Replays, terms: Terms, deadline: Instant, spare_keys: usize) -> Self {
+    pub(super) fn new(replays: Replays, terms: Terms, trials: &Trials, spare_keys: usize) -> Self {
         Judging {
             replays,
             stage: if terms.has_faults { Stage::Recovery } else { Stage::Repeats },
             terms,
-            deadline,
+            deadline: deadline(trials),
             has_probed: false,
             read_attempts: BTreeMap::new(),
             restless: Default::default(),
@@ -108,15 +126,17 @@ impl Judging {
         }
     }
 
-    /// Leaves out the steps that look at what the load and its faults have left.
+    /// Races first, and leaves out the steps that look at what the load and its faults have left.
     pub(super) fn without_load(self) -> Self {
-        Judging { stage: Stage::Evidence, ..self }
+        Judging { stage: Stage::Races, deadline: self.deadline + RACING_TIME, ..self }
     }
 
     /// `None` if the service does not recover, because its replays would be no specification.
-    fn recover(&mut self, trials: &Trials, probe: &Sequence) -> Option<Batch> {
+    fn recover(&mut self, trials: &Trials, spec: &Specification<'_>, probe: &Sequence) -> Option<Batch> {
         let wanted = CALM_REPLAYS * self.replays.places;
-        let is_good = |it: &&Trial| it.purpose == Purpose::Probe && it.error.is_none();
+        let is_error = |it: &Exchange| it.answer.has_only_errors && !spec.is_usual(it);
+        let is_good =
+            |it: &&Trial| it.purpose == Purpose::Probe && it.error.is_none() && !it.exchanges().any(is_error);
         let good = trials.all.iter().rev().take(wanted).filter(is_good).count();
         let has_tried = std::mem::replace(&mut self.has_probed, true);
         // A node that stays away is for the check of the recovery to judge.
@@ -184,8 +204,9 @@ impl Judging {
     /// Attends to the most basic kind of lack that has not been given up. What it shows may remove the others.
     fn serve(&mut self, analysis: &Analysis<'_>) -> Option<Batch> {
         let id = |lack: &MissingEvidence<'_>| (lack.need.rank(), lack.sequence.clone());
-        let batches_max = |lack: &MissingEvidence<'_>| {
-            if matches!(lack.need, Need::Tries { .. }) { TRY_BATCHES_MAX } else { SPARE_ATTEMPTS + 1 }
+        let batches_max = |lack: &MissingEvidence<'_>| match lack.need {
+            Need::Tries { .. } | Need::Later(_) => TRY_BATCHES_MAX,
+            _ => SPARE_ATTEMPTS + 1,
         };
         let mut lacks = Vec::from_iter(&analysis.lacks);
         lacks.retain(|lack| self.served.get(&id(lack)).is_none_or(|count| *count < batches_max(lack)));
@@ -240,6 +261,10 @@ impl Judging {
             _ => Batch::Races(Box::new(tries.into_iter())),
         })
     }
+}
+
+fn deadline(trials: &Trials) -> Instant {
+    Instant::now() + JUDGING_TIME + Duration::from_nanos(trials.now_ns) * JUDGING_FACTOR
 }
 
 fn repeats(spec: &Specification<'_>, trial: &Trial) -> Option<Job> {

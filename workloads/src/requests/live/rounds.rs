@@ -17,10 +17,6 @@ use crate::requests::file::Kind;
 use crate::requests::terms::Terms;
 use crate::requests::trial::{Purpose, RequestStep, Sequence, Trials};
 
-/// Judging ends after this time plus a multiple of the run's time so far.
-const JUDGING_TIME: Duration = Duration::from_secs(60);
-const JUDGING_FACTOR: u32 = 4;
-
 /// What the phases of a run hand on to each other.
 pub(in crate::requests) struct Run {
     pub(in crate::requests) session: Arc<Session>,
@@ -53,9 +49,7 @@ impl Run {
     }
 
     fn judge(&self, plan: &Plan, terms: Terms) -> Judging {
-        let so_far = Duration::from_nanos(lock(&self.trials).now_ns);
-        let deadline = Instant::now() + JUDGING_TIME + so_far * JUDGING_FACTOR;
-        Judging::new(self.replays(plan), terms, deadline, keys_max(plan))
+        Judging::new(self.replays(plan), terms, &lock(&self.trials), keys_max(plan))
     }
 
     /// A write that a fresh key accepts, unless a service that Ordeal did not start is gone.
