@@ -16,8 +16,12 @@ const TIMEOUT_LATENCIES: u64 = 10;
 const SLOW_LATENCY_MS: u64 = 200;
 /// With a shorter start, the default waits are long enough for a restart under load.
 const SLOW_START_MS: u64 = 20_000;
+/// The same for a single node. Each restart is then an outage, and those would use up the time of the later stages.
+const SLOW_SINGLE_START_MS: u64 = 5_000;
 /// Such a restart may take this many times as long as the first start.
 const RESTART_FACTOR: u64 = 3;
+/// After a slow start, each kind of random fault restarts nodes only as often as fits into this time.
+const RESTARTS_MS: u64 = 90_000;
 /// The usual share of the load in service would cost more time than the slow restarts themselves.
 const IN_SERVICE_MAX: f64 = 0.25;
 
@@ -26,6 +30,9 @@ const IN_SERVICE_MAX: f64 = 0.25;
 pub struct Adaptation {
     /// The longest time until a node was ready.
     pub start_ms: u64,
+    /// Whether the system has only one node.
+    #[serde(default)]
+    pub is_single: bool,
     /// The usual latency of the slowest kind of request.
     pub latency_ms: u64,
     /// Replaces [`Plan::op_timeout_ms`].
@@ -55,7 +62,8 @@ impl Adaptation {
         if plan.settings.is_faster() {
             return Adaptation::default();
         }
-        let mut adaptation = Adaptation { start_ms, latency_ms, ..Adaptation::default() };
+        let is_single = plan.all_nodes() == 1;
+        let mut adaptation = Adaptation { start_ms, is_single, latency_ms, ..Adaptation::default() };
         let derives = |setting| plan.settings.derives(setting);
         let timeout_ms = TIMEOUT_LATENCIES * latency_ms;
         // A request that hangs for longer would prolong an outage.
@@ -81,7 +89,12 @@ impl Adaptation {
     }
 
     pub(super) fn has_slow_start(&self) -> bool {
-        self.start_ms >= SLOW_START_MS
+        self.start_ms >= if self.is_single { SLOW_SINGLE_START_MS } else { SLOW_START_MS }
+    }
+
+    /// How often each kind of random fault may restart nodes after a slow start.
+    pub(super) fn restarts_max(&self) -> u64 {
+        (RESTARTS_MS / self.start_ms.max(SLOW_START_MS)).max(1)
     }
 
     /// How long it may take until each kind of request has been sent.
@@ -138,6 +151,7 @@ mod tests {
 
     fn plan(derived: &[Derived]) -> Plan {
         let mut plan = Plan {
+            nodes: 3,
             concurrency: 4,
             rate: Some(200.0),
             op_timeout_ms: 2_000,

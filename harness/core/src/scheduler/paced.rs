@@ -39,8 +39,6 @@ const REST_MS: u64 = 500;
 const RETRIES: usize = 3;
 /// The shortest duration of the first retry. It doubles with each.
 const RETRY_MS: u64 = 2_000;
-/// If the system starts slowly, each kind of random fault restarts nodes only as often as fits into this time, or once.
-const RESTARTS_MS: u64 = 90_000;
 /// The tag of a retry, which no order of a [`FixedPlan`] has.
 const RETRY: usize = usize::MAX;
 
@@ -152,7 +150,7 @@ impl PacedPlan {
             steps.retain(|step| {
                 let count = restarts.entry(kind(step, facts)).or_default();
                 *count += u64::from(is_restart(step));
-                !is_restart(step) || *count <= (RESTARTS_MS / adaptation.start_ms).max(1)
+                !is_restart(step) || *count <= adaptation.restarts_max()
             });
             let ends = steps.iter().filter(|step| is_restart(step)).map(FaultStep::end_ms);
             for end_ms in ends.filter(|end_ms| *end_ms < plan.duration_ms) {

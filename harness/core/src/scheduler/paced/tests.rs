@@ -230,10 +230,9 @@ fn random_faults_yield_to_a_later_stage_if_the_load_cannot_be_prolonged() {
     }
 }
 
-/// Follows a plan on a node that needs 40 s to start. Returns for each kill whether the node was serving.
-fn kills_of_slow_node(plan: &Plan) -> Vec<bool> {
-    const START_MS: u64 = 40_000;
-    let adaptation = Adaptation::of(plan, START_MS, 10, 10);
+/// Follows a plan on a node that needs so long to start, and to restart. Returns for each kill whether it was serving.
+fn kills_of_slow_node(plan: &Plan, start_ms: u64, restart_ms: u64) -> Vec<bool> {
+    let adaptation = Adaptation::of(plan, start_ms, 10, 10);
     let plan = adaptation.apply(plan);
     let mut scheduler = PacedPlan::new(&plan, facts, adaptation);
     let (mut active, mut wait, mut kills) = (Vec::new(), None::<Expectation>, Vec::new());
@@ -258,7 +257,7 @@ fn kills_of_slow_node(plan: &Plan) -> Vec<bool> {
             Decision::Inject(Order { tag, step, .. }) => {
                 active.push((tag, now_ms + step.for_ms));
                 kills.push(!is_out);
-                back_ms = now_ms + step.for_ms + START_MS + 10_000;
+                back_ms = now_ms + step.for_ms + restart_ms + 10_000;
             }
             _ => {}
         }
@@ -278,9 +277,10 @@ fn a_node_that_starts_slowly_is_killed_less_often_and_only_while_it_serves() {
     }
     plan.settings.in_service = Some(0.6);
     plan.settings.derived = Some(vec![crate::settings::Derived::Duration]);
-    assert_eq!(kills_of_slow_node(&plan), [true; 5]);
+    assert_eq!(kills_of_slow_node(&plan, 40_000, 40_000), [true; 5]);
+    assert_eq!(kills_of_slow_node(&Plan { nodes: 1, ..plan.clone() }, 10_000, 15_000), [true; 7]);
 
     // The load ends before the node is back.
     plan.settings.extra_ms = None;
-    assert_eq!(kills_of_slow_node(&plan), [true]);
+    assert_eq!(kills_of_slow_node(&plan, 40_000, 40_000), [true]);
 }
