@@ -226,12 +226,13 @@ impl Observed<'_> {
     fn has_lost_guessed_leader(&self, absence: &Absence<'_>) -> bool {
         let later = self.events.iter().filter(|event| event.time >= absence.fault.from_ns);
         let mut steps = later.filter_map(|event| {
-            let HarnessEvent::Inject { args, .. } = HarnessEvent::of(event)? else { return None };
+            let HarnessEvent::Inject { fault, args } = HarnessEvent::of(event)? else { return None };
             let Marks { stage, leader_among, .. } = Marks::of(&args);
-            Some((stage, leader_among))
+            Some((fault, stage, leader_among))
         });
-        let own = steps.next().filter(|(_, candidates)| !candidates.is_empty());
-        self.primaries.iter().all(|(_, nodes)| nodes.is_empty()) && own.is_some() && own != steps.next()
+        let own = steps.next().filter(|(.., candidates)| !candidates.is_empty());
+        let next = steps.find(|(.., candidates)| !candidates.is_empty());
+        self.primaries.iter().all(|(_, nodes)| nodes.is_empty()) && own.is_some() && own != next
     }
 
     /// Whether writes never stopped for longer than promised, although they could have.

@@ -28,6 +28,8 @@ use crate::checking::streaming;
 /// The finding.
 pub const RECOVERY: &str = finding_names::RECOVERY;
 
+const ONLY_PRIMARY: &str = "see the logs, or promise `answers=primary` if only a primary answers";
+
 const RECOVERS: Rule = Rule {
     sentence: "After healing, every node serves requests again",
     anomalies: &["unusable-node", "unusable-system"],
@@ -121,8 +123,7 @@ impl Intake for Observed<'_> {
             if unserved.is_empty() || properties.may_refuse {
                 return finding;
             }
-            let remedy = "see the logs, or promise `answers=primary` if only a primary answers";
-            finding.summary = format!("{}; {remedy}", listed(&unserved, 3, "; "));
+            finding.summary = format!("{}; {ONLY_PRIMARY}", listed(&unserved, 3, "; "));
             finding.verdict = Verdict::Unknown;
             finding.run.never_served = Some(unserved.len());
             return finding;
@@ -138,6 +139,9 @@ impl Intake for Observed<'_> {
             }
             Err(reason) => {
                 finding.verdict = Verdict::Unknown;
+                if service.has_one_server() && ordeal_workloads::find_pattern(&plan.workload).is_none() {
+                    finding.summary += &format!("; {ONLY_PRIMARY}");
+                }
                 finding.summary += &format!("; {}", healed.remedy(&reason));
                 finding.run.is_stuck = healed.has_stuck_member();
                 if reason.leaves_system_suspect() {

@@ -108,6 +108,7 @@ fn lay_out(
         is_durable: pattern.is_some_and(|it| it.is_durable),
         is_leaderless: has_pattern(plan) && pattern.is_some_and(|it| !it.has_leader),
         may_name_leader: has_pattern(plan) && target.leaders().is_some(),
+        promises_failover: plan.settings.failover_ms.is_some(),
         has_layers: has_pattern(plan) && pattern.is_some_and(|it| it.has_layers),
         limits_outages: burst::is_excluded(plan),
         has_timetable: has_times(&faults.clauses()),

@@ -7,6 +7,7 @@
 pub(crate) mod expiry;
 mod load;
 mod of_load;
+mod overdue;
 pub(crate) mod promises;
 mod rounds;
 

@@ -2,7 +2,7 @@
 //!
 //! Without a lease, a session or a renewal keeps the lock, and a fault may interrupt both. So with [`LongHolds`], a hold
 //! of over a second is only certain until the first disturbance, and any hold of a lock that may be lost. A lease outlasts
-//! all faults but those of a clock.
+//! all faults but those of a clock and, if the lock may be lost, a crash.
 
 use ordeal_core::sorting::sort_by_numbers;
 use ordeal_core::{Effect, Event, EventKind, Operation, RunEvent, Timeline};
@@ -104,6 +104,7 @@ pub(super) struct Holding {
 pub(super) struct RiskyPeriods {
     disturbed: Earliest,
     clock_wrong: Earliest,
+    crashed: Earliest,
 }
 
 impl RiskyPeriods {
@@ -114,9 +115,15 @@ impl RiskyPeriods {
         // The programs of many new clients may leave no CPU for a renewal.
         let bursts = events.iter().filter(|it| matches!(RunEvent::of(it), Some(RunEvent::Burst { .. })));
         disturbed.extend(bursts.map(|it| with_aftermath(it.time, it.time)));
-        let skews = timeline.injections.iter().filter(|fault| fault.effects.has(Effect::ClockWrong));
-        let clock_wrong = Earliest::of(skews.map(|fault| (fault.from_ns, fault.to_ns)).collect());
-        RiskyPeriods { disturbed: Earliest::of(disturbed), clock_wrong }
+        let with = |effect| {
+            let faults = timeline.injections.iter().filter(|fault| fault.effects.has(effect));
+            Earliest::of(faults.map(|fault| (fault.from_ns, fault.to_ns)).collect())
+        };
+        RiskyPeriods {
+            disturbed: Earliest::of(disturbed),
+            clock_wrong: with(Effect::ClockWrong),
+            crashed: with(Effect::Stopped),
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -190,9 +197,14 @@ impl Lock {
                 None => (grant.ret, ended),
                 Some(lease_ns) => (grant.ended_ns(), ended.min(grant.began_ns.saturating_add(lease_ns))),
             };
-            let safe_to = || match lease_ns {
-                None => grants.start_at(calm_to_ns()),
-                Some(_) => risky.map_or(u64::MAX, |it| it.clock_wrong.start_at(grant.began_ns)),
+            let safe_to = || match (lease_ns, risky) {
+                (None, _) => grants.start_at(calm_to_ns()),
+                (Some(_), None) => u64::MAX,
+                (Some(_), Some(RiskyPeriods { clock_wrong, crashed, .. })) => {
+                    let lost_ns =
+                        if promised.may_be_lost { crashed.start_at(grant.began_ns) } else { u64::MAX };
+                    lost_ns.min(clock_wrong.start_at(grant.began_ns))
+                }
             };
             if is_long || loss.is_some() || promised.may_be_lost {
                 granted_to = granted_to.min(safe_to());

@@ -94,9 +94,13 @@ fn a_grant_during_a_hold_that_a_fault_may_have_ended_needs_a_promise() {
         assert!(promised.summary.starts_with("two holders only after faults"), "{}", promised.summary);
     }
     let short = "0 1 acquire; 50 kill; 100 2 acquire; 110 2 release; 200 1 release";
-    assert_eq!(check(short, None, LongHolds::default()).verdict, Verdict::Invalid);
-    let promised = check(short, None, LongHolds { may_be_lost: true, ..LongHolds::default() });
-    assert!(promised.verdict == Verdict::Valid && promised.remarks.contains_key(&Remark::Note));
+    let may_be_lost = LongHolds { may_be_lost: true, ..LongHolds::default() };
+    for lease_ms in [None, Some(2_000)] {
+        assert_eq!(check(short, lease_ms, LongHolds::default()).verdict, Verdict::Invalid);
+        let promised = check(short, lease_ms, may_be_lost);
+        assert!(promised.verdict == Verdict::Valid && promised.remarks.contains_key(&Remark::Note));
+    }
+    assert_eq!(check(&short.replace("kill", "pause"), Some(2_000), may_be_lost).verdict, Verdict::Invalid);
     // The hold has ended with an operation of unknown outcome, before the release.
     let gone = lost.replace("4000 1 release", "3800 1 acquire info; 4000 1 release");
     let summary = check(&gone, None, LongHolds::default()).summary;

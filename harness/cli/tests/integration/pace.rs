@@ -30,9 +30,9 @@ fn only_drawn_faults_wait_for_the_system() {
         *args,
         json!({ "shape": "primary", "pick": pick, "stage": "failover", "after": "ready", "until": "new-primary" })
     );
-    assert_eq!((&usual["duration_ms"], &usual["settings"]["extra_ms"]), (&json!(96_600), &json!(313_200)));
+    assert_eq!((&usual["duration_ms"], &usual["settings"]["extra_ms"]), (&json!(103_600), &json!(327_200)));
     assert_eq!(after_trials(&plan("patients"))["until"], "writes");
-    assert!(plan("iot --faults all")["duration_ms"].as_u64() > Some(96_600));
+    assert!(plan("iot --faults all")["duration_ms"].as_u64() > Some(103_600));
 
     let limited = plan("iot --for 15s");
     assert!(limited["settings"]["extra_ms"].is_null() && with(&limited, "after").len() > 1, "{limited}");

@@ -119,6 +119,16 @@ impl Service {
             .collect()
     }
 
+    /// Whether all nodes but one have refused their requests since the healing, as standbys may.
+    pub(super) fn has_one_server(&self) -> bool {
+        let is_refusal =
+            |last: &Event| last.kind == EventKind::Fail && last.error_kind() != ErrorKind::NotSent;
+        let refuses = |node: &&NodeService| {
+            node.came_back.is_none() && node.failing.as_ref().is_some_and(|(_, last)| is_refusal(last))
+        };
+        self.nodes.len() > 1 && self.nodes.values().filter(refuses).count() == self.nodes.len() - 1
+    }
+
     /// The symptoms, at most one for each node and then one for the system. `events`: those of the harness.
     pub(super) fn symptoms(&self, plan: &Plan, events: &[Event]) -> Vec<Symptom> {
         let Some(healed_ns) = self.healed_ns else { return Vec::new() };

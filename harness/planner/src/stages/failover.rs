@@ -12,7 +12,7 @@ pub(super) const STAGE: Stage = Stage {
     plan,
 };
 
-/// A partition is first, because only there the former primary keeps working. A kill is too slow to try each node.
+/// A partition is first, because only there the former primary keeps working.
 const FAULTS: [&str; 3] = ["partition", "pause", "kill"];
 /// The planned time of a failover. It lasts longer if the system needs that.
 const FAILOVER_MS: u64 = 1_000;
@@ -26,14 +26,16 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
         return Err(LeftOut::Unsuited);
     }
     let is_named = possible.is_empty() || facts.may_name_leader;
-    for fault in if is_named { &FAULTS[..] } else { &FAULTS[..2] } {
+    // To find the leader by kills takes a restart of each node, which only a promise is worth.
+    let has_kill = is_named || facts.promises_failover;
+    for fault in if has_kill { &FAULTS[..] } else { &FAULTS[..2] } {
         script.add_failover(fault, &possible, FAILOVER_MS);
     }
     let duration_ms = script.end_ms();
     let mut steps = script.finish(duration_ms)?;
     if !is_named {
         steps.priority = Some(PRIORITY_WITHOUT_LEADER);
-        if !facts.is_leaderless {
+        if !facts.is_leaderless && !has_kill {
             steps.lacking = Some(facts.without_leader());
         }
     }

@@ -39,6 +39,8 @@ pub(crate) struct Facts<'a> {
     pub(crate) is_leaderless: bool,
     /// Whether the nodes may say during the run who leads, even if the target cannot name its primary.
     pub(crate) may_name_leader: bool,
+    /// Whether the system promises a time for its failovers.
+    pub(crate) promises_failover: bool,
     /// Whether a contract says that some nodes use others, even if no roles say which.
     pub(crate) has_layers: bool,
     /// Whether the run limits outages or failures, whatever the faults are.

@@ -414,6 +414,8 @@ fn replicas_without_a_primary_are_cut_off_in_turn_and_the_rest_is_named() {
         assert_eq!(BTreeSet::from_iter(&first.marks.leader_among), BTreeSet::from([&0, &1, &2]), "{stage}");
     }
     assert_eq!(kinds(&unnamed, "failover"), ["partition", "pause"]);
+    let promised = plan(&("register", format!("nodes = 3\n{NODE}")), "failover = '5s'", |_| {});
+    assert_eq!((kinds(&promised, "failover").pop(), remedy(&promised, "failover")), (Some("kill"), None));
     assert_eq!(steps(&plan(&servers(2), "", |_| {}), "stale-leader")[0].marks.leader_among.len(), 2);
     let short = |system| stages(&plan(&system, "duration = '10s'", |_| {}));
     assert_eq!(short(("register", format!("nodes = 3\n{NODE}"))), ["burst", "random"]);

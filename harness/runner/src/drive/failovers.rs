@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::{Condition, DEPOSED_MS, Effect, FaultStep, InjectionId, Nemesis, Wait};
+use ordeal_core::{Condition, DEPOSED_MS, Effect, Expectation, FaultStep, InjectionId, Nemesis, Wait};
 use ordeal_os::mutex::lock;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
@@ -113,7 +113,8 @@ impl Driver {
         Ok(())
     }
 
-    /// Moves a partition or a pause on from its first guess while the others go on writing. `hit` follows it.
+    /// Moves a fault on from its first guess while the others go on writing; a kill only if a failover is promised.
+    /// `hit` follows it.
     pub(super) async fn find_leader(
         &self,
         search: &LeaderSearch,
@@ -124,13 +125,20 @@ impl Driver {
         stop: &mut watch::Receiver<bool>,
     ) -> Result<Option<Attempt>, RecorderError> {
         for &node in &step.marks.leader_among[1..] {
-            let is_brief = attempt.report.proved && !attempt.effects.has(Effect::Stopped);
-            if !is_brief || timeout(search.stall, self.others_write(hit, WRITES, stop)).await != Ok(true) {
+            let restarts = attempt.effects.has(Effect::Stopped);
+            let may_move = attempt.report.proved && (!restarts || self.promises_failover);
+            if !may_move || timeout(search.stall, self.others_write(hit, WRITES, stop)).await != Ok(true) {
                 break;
             }
             self.injections.heal(attempt.id).await?;
             // Only a fault on a system that works again tests a promised failover.
-            _ = timeout(USUAL_MAX, self.others_write(&[], WRITES, stop)).await;
+            if restarts {
+                let ready =
+                    Expectation::new(Condition::Ready, self.clients.plan.ready_timeout().as_millis() as u64);
+                self.wait_for(&ready, Instant::now(), stop, None).await?;
+            } else {
+                _ = timeout(USUAL_MAX, self.others_write(&[], WRITES, stop)).await;
+            }
             self.away.send_if_modified(|away| away.as_mut().map(|away| *away = node).is_some());
             let Some(next) = self.inject_at(node, fault, step, hit, stop).await? else { return Ok(None) };
             attempt = next;

@@ -15,6 +15,7 @@ use ordeal_core::{
 };
 
 use super::of_load::is_after_healing;
+use super::overdue::Overdue;
 use crate::checking::operation_copy::Kept;
 use crate::checking::report::{Report, anomaly, ended_ns, place_at};
 
@@ -75,6 +76,7 @@ impl Checker for Expiry {
             events: Vec::new(),
             last_holders: BTreeMap::new(),
             attempts: Vec::new(),
+            overdue: Overdue::default(),
             grants: 0,
             releases: 0,
         }))
@@ -90,6 +92,7 @@ struct Observed {
     last_holders: BTreeMap<Key, Vec<Kept>>,
     /// The acquisitions after the healing.
     attempts: Vec<Kept>,
+    overdue: Overdue,
     /// The acquisitions in the load that may have been granted, and its acknowledged releases. For the other locks, an
     /// expiry may be the only way to become free.
     grants: usize,
@@ -100,6 +103,9 @@ impl Intake for Observed {
     fn take(&mut self, op: &Operation<'_>) {
         let (Some(lock), Ok(_)) = (op.key(), self.expiry.end) else { return };
         let is_healed = is_after_healing(op, &self.phases);
+        if let (Ok(End::Lease { ms }), "acquire", false) = (self.expiry.end, op.f(), is_healed) {
+            self.overdue.take(op, lock, ms * 1_000_000 + SLACK_NS);
+        }
         if op.f() != "acquire" {
             self.releases += usize::from(!is_healed && op.kind() == EventKind::Ok);
         } else if is_healed {
@@ -137,6 +143,12 @@ impl Intake for Observed {
         };
         let mut attempts = Vec::from_iter(self.attempts.iter().map(Kept::op));
         ordeal_core::sorting::sort_by_number(&mut attempts, |op| op.call);
+        let mut refused_late = match end {
+            End::Lease { ms } => {
+                self.overdue.refusals(&Timeline::of(&self.events), ms * 1_000_000 + SLACK_NS)
+            }
+            End::Session { .. } => Vec::new(),
+        };
         for (lock, holders) in &self.last_holders {
             let is_grant = |op: &Operation<'_>| op.key() == Some(lock) && op.kind() == EventKind::Ok;
             let until_granted = &attempts[..attempts.iter().position(is_grant).unwrap_or(attempts.len())];
@@ -149,9 +161,14 @@ impl Intake for Observed {
                 }
                 (Some(refusal), false, End::Session { recovery_ms: None }) => report.excuse(rule, format!("lock {lock} was still refused by {}, although no client held it", place_at(&refusal)), "If sessions last longer, or to make this a violation, state the time for recovery, as in \
                      `--promise recovery=60s`"),
-                (Some(refusal), true, _) => report.excuse(rule, format!("lock {lock} was granted again, but {} had refused it late", place_at(&refusal)), "See whether it lasts longer than `lease-ms` or `recovery`, or the refusal has another reason"),
+                (Some(refusal), true, _) => refused_late.push((lock, refusal)),
                 (None, false, _) => report.excuse(rule, format!("lock {lock} was not granted after the healing"), "No node that granted others has refused it for long; see the errors of `acquire`"),
             }
+        }
+        for (lock, refusal) in refused_late {
+            let example =
+                format!("lock {lock} was granted again, but {} had refused it late", place_at(&refusal));
+            report.excuse(rule, example, "See whether it lasts longer than `lease-ms` or `recovery`, or the refusal has another reason");
         }
         let locks = self.last_holders.len();
         let chances = if self.expiry.has_lease { self.grants.saturating_sub(self.releases) } else { locks };
@@ -276,6 +293,27 @@ mod tests {
     fn a_lock_that_is_freed_much_too_late_leaves_the_run_undecided() {
         let much_too_late = [refused_until(20_000), vec![acquire(21_000, "a", "ok")]].concat();
         assert_eq!(finding(&much_too_late, Vec::new()).verdict, Verdict::Unknown);
+    }
+
+    #[test]
+    fn so_does_one_in_the_load_unless_a_fault_or_a_request_may_have_begun_its_lease_anew() {
+        let verdict = |more: &[Line], mut events: Vec<Event>| {
+            let load = [
+                acquire(0, "a", "ok"),
+                acquire(2_000, "x", "ok"),
+                acquire(11_500, "x", "ok"),
+                acquire(12_000, "a", "fail"),
+            ];
+            let settled = RunEvent::Settled { after_ms: 0, rounds: 2, outstanding: 0 };
+            events.extend([phase(20_000, "settle"), settled.at(40_000_000_000)]);
+            let again = [acquire(21_000, "a", "ok"), acquire(21_010, "x", "ok")];
+            let expiry = Expiry { has_lease: true, end: Ok(End::Lease { ms: 1_000 }) };
+            checked(&expiry, &history(&[&load, more, &again].concat(), events)).verdict
+        };
+        let kill = |at_ms| fault("kill", &json!({"nodes": [0]}), at_ms, at_ms + 100);
+        assert_eq!(verdict(&[], kill(1_000)), Verdict::Unknown);
+        assert_eq!(verdict(&[], kill(3_000)), Verdict::Valid);
+        assert_eq!(verdict(&[acquire(9_000, "a", "info")], kill(1_000)), Verdict::Valid);
     }
 
     #[test]
