@@ -79,7 +79,7 @@ fn a_grant_during_a_hold_that_a_fault_may_have_ended_needs_a_promise() {
     for (text, lease_ms, promises) in [
         (lost, None, LongHolds::default()),
         (&format!("{lost} fail"), None, LongHolds { reports_loss: true, ..LongHolds::default() }),
-        (&format!("{lost} info"), None, LongHolds::default()),
+        (&format!("{lost} info; 60000 2 acquire; 60010 2 release"), None, LongHolds::default()),
         (lost, Some(2_000), renewing),
         (&lost.replace("pause", "clock-step"), Some(10_000), LongHolds::default()),
     ] {

@@ -2,7 +2,7 @@
 //!
 //! On fast links, a partition rarely falls between two messages of one request. So two of them begin here.
 
-use ordeal_nemesis::Argument::{JitterMs, LatencyMs, Side};
+use ordeal_nemesis::Argument::{Clients, JitterMs, LatencyMs, Side};
 
 use super::script::Script;
 use super::stage::{Facts, LeftOut, Stage, Steps};
@@ -34,7 +34,12 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     );
     if !script.steps.is_empty() {
         for (node, (at_ms, for_ms)) in replicas.into_iter().zip(CUTS_MS) {
-            script.add(&["partition"], &[Side(&[node])], at_ms, for_ms);
+            let side = [node];
+            let mut arguments = vec![Side(&side)];
+            if facts.cuts_clients() {
+                arguments.push(Clients);
+            }
+            script.add(&["partition"], &arguments, at_ms, for_ms);
         }
     }
     script.mark_as_extra();

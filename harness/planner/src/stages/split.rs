@@ -30,8 +30,7 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     let mut possible =
         if takes_primary { Vec::new() } else { leaders_in_place_of(&away, facts, &mut script) };
     possible.retain(|node| covered.is_none() || facts.must_serve_without(&[*node]));
-    // Without a primary, the nodes of such clients may exchange nothing themselves.
-    if facts.topology.client_routes() && !facts.can_fail_over() {
+    if facts.cuts_clients() {
         arguments.push(Clients);
     }
     if let Some(step) = script.add_long(&["partition"], &arguments, 0) {

@@ -122,6 +122,11 @@ impl Facts<'_> {
         if self.topology.client_routes() { Argument::Everywhere } else { Argument::All }
     }
 
+    /// Whether a partition takes the clients along: without a primary, the nodes of clients that route may exchange nothing.
+    pub(super) fn cuts_clients(&self) -> bool {
+        self.topology.client_routes() && !self.can_fail_over()
+    }
+
     pub(crate) fn is_selected(&self, stage: &Stage) -> bool {
         self.selected.is_none_or(|names| names.iter().any(|name| name == stage.name))
     }

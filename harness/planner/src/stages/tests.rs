@@ -451,9 +451,12 @@ fn network_stages_hit_the_links_of_clients_that_route() {
     assert_eq!(steps(&plan, "split")[0].args["clients"], true);
     if ordeal_nemesis::machine().no_switch.is_none() {
         assert_eq!(kinds(&plan, "partial-partition"), ["partition", "loss"].repeat(2));
-        for stage in ["jitter", "broken-connections"] {
-            assert_eq!(steps(&plan, stage).last().unwrap().args["links"], "everywhere", "{stage}");
-        }
+        let jitter = steps(&plan, "jitter");
+        assert_eq!(
+            (&jitter[0].args["links"], &jitter[1].args["clients"]),
+            (&json!("everywhere"), &json!(true))
+        );
+        assert_eq!(steps(&plan, "broken-connections").last().unwrap().args["links"], "everywhere");
     }
 }
 
