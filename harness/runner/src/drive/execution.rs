@@ -119,12 +119,13 @@ impl Driver {
         }
         let mut observations = Vec::new();
         if fault.profile().lasts && (attempt.report.proved || held.is_none()) {
-            let until = until.filter(|_| attempt.report.proved);
             self.hold(&step, &attempt, end, &mut stop).await;
             if stays {
                 let _ = stop.wait_for(|stopped| *stopped).await;
             }
-            if let Some(wait) = until {
+            if let Some(wait) = until
+                && attempt.report.proved
+            {
                 let awaited = self.wait_for_successor(wait, &step, search.is_some(), since(start));
                 let met = self.wait_for_reaction(awaited, hit, &attempt, start, &stop).await?;
                 observations.push(Observation::Waited { condition: wait.condition, met });

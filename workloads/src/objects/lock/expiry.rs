@@ -103,7 +103,10 @@ impl Intake for Observed {
     fn take(&mut self, op: &Operation<'_>) {
         let (Some(lock), Ok(_)) = (op.key(), self.expiry.end) else { return };
         let is_healed = is_after_healing(op, &self.phases);
-        if let (Ok(End::Lease { ms }), "acquire", false) = (self.expiry.end, op.f(), is_healed) {
+        if let Ok(End::Lease { ms }) = self.expiry.end
+            && op.f() == "acquire"
+            && !is_healed
+        {
             self.overdue.take(op, lock, ms * 1_000_000 + SLACK_NS);
         }
         if op.f() != "acquire" {

@@ -27,7 +27,9 @@ pub(super) struct Overdue {
 impl Overdue {
     /// `limit_ns`: the longest time for which a lock may stay taken.
     pub(super) fn take(&mut self, op: &Operation<'_>, lock: &Key, limit_ns: u64) {
-        let (node, begun_ns, end_ns) = (op.node().map(str::to_owned), op.invoke.time, ended_ns(op));
+        let node = op.node().map(str::to_owned);
+        let begun_ns = op.invoke.time;
+        let end_ns = ended_ns(op);
         let refusals = self.refusals.entry(lock.clone()).or_default();
         if op.kind() != EventKind::Fail {
             self.taken_ns.insert(lock.clone(), end_ns);
