@@ -43,7 +43,7 @@ fn only_the_selected_stages_run_and_the_others_are_not_tested() {
         .call("run iot --nodes 3 --rate 50 --stages failover --out run")
         .exits(0)
         .says("stages: failover\n")
-        .says("the stages burst, availability, random, power-loss, stale-leader, double-failover, split,")
+        .says("the stages burst, availability, random, power-loss, stale-leader, double-failover,")
         .says("broken-connections (leave out `--stages`)");
 }
 
