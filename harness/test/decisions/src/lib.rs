@@ -35,9 +35,9 @@ pub use observation::call_times::CallTimes;
 pub use observation::connection::{Connection, turns_at};
 pub use observation::output::{excerpt, names_a_test};
 pub use observation::request::{
-    Form, Moment, NodeTraffic, Reply, Request, asks_to_retry, is_idempotency_key, is_read_method,
+    Form, Moment, NodeTraffic, Reply, Request, asks_to_retry, is_idempotency_key,
 };
-pub use observation::service_call::{Access, CallAnswer, Label, ServiceCall};
+pub use observation::service_call::ServiceCall;
 pub use observation::services::Services;
 pub use observation::test_span::{Selection, TestSpan};
 pub use observation::{Aftermath, Injection, Observation, ProbeResult};

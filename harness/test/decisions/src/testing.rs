@@ -1,12 +1,13 @@
 //! Builds observations for tests from a short notation.
 
+use ordeal_calls::{Access, CallAnswer, Label};
 use ordeal_core::FaultStep;
 use ordeal_core::suite::{Call, CallFault, Placement, TURN};
 
 use crate::observation::Observation;
 use crate::observation::connection::Connection;
 use crate::observation::request::{Moment, NodeTraffic, Reply, Request};
-use crate::observation::service_call::{Access, CallAnswer, Label, ServiceCall};
+use crate::observation::service_call::ServiceCall;
 use crate::observation::test_span::TestSpan;
 use crate::trials::script::PlacedFault;
 

@@ -4,7 +4,6 @@
 
 mod injector;
 mod observer;
-mod protocol;
 mod reply;
 mod stack;
 pub mod stacks;

@@ -18,11 +18,12 @@ mod tracer;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ordeal_calls::is_read_method;
 use ordeal_core::BoxFuture;
 use ordeal_core::suite::Placement;
 use ordeal_os::mutex::lock;
 use ordeal_proxy::relay::{Answer, Caller, Exchange, Handler, Route, Tap};
-use ordeal_test_decisions::{Baseline, Observation, Script, ServiceCall, is_read_method};
+use ordeal_test_decisions::{Baseline, Observation, Script, ServiceCall};
 use tokio::time::{Instant, sleep};
 
 pub(crate) use self::meter::Reading;

@@ -5,12 +5,13 @@
 
 use std::collections::BTreeSet;
 
+use ordeal_calls::Access;
 use ordeal_core::suite::{Call, Point};
 
 use super::polls::Polls;
 use crate::counter::Counter;
 use crate::observation::request::Request;
-use crate::observation::service_call::{Access, Origin, ServiceCall};
+use crate::observation::service_call::{Origin, ServiceCall};
 use crate::observation::services::Services;
 
 const SEPARATORS: [char; 3] = [' ', '/', ':'];

@@ -6,9 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ordeal_calls::Access;
 use ordeal_core::suite::Call;
 
-use crate::observation::service_call::{Access, Origin, ServiceCall};
+use crate::observation::service_call::{Origin, ServiceCall};
 use crate::observation::services::Services;
 
 /// For how long the stack is watched without the suite. A call that is made in both halves of this time is polling.

@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ordeal_calls::Access;
 use ordeal_core::suite::{Call, Point, TURN};
 
 use super::Baseline;
 use crate::counter::Counter;
 use crate::observation::Observation;
 use crate::observation::request::{Request, is_read_route};
-use crate::observation::service_call::{Access, ServiceCall};
+use crate::observation::service_call::ServiceCall;
 
 /// What makes calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

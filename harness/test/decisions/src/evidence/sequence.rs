@@ -1,11 +1,11 @@
 //! Chooses the calls for the diagram of a failure.
 
+use ordeal_calls::Access;
 use ordeal_core::suite::{Arrow, Sequence};
 
 use crate::baseline::recording::Recording;
 use crate::baseline::trace::{Task, Trace, TracedCall};
 use crate::observation::Observation;
-use crate::observation::service_call::Access;
 
 /// The most arrows before the call with the fault, and after it.
 const AROUND_MAX: usize = 20;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use ordeal_calls::is_read_method;
 use serde::Serialize;
 
 /// A request of HTTP. Times count from the start of its repetition.
@@ -128,11 +129,6 @@ pub fn asks_to_retry(status: u16) -> bool {
 /// Whether a header of this name, in lower case, lets a server recognise a repeated request.
 pub fn is_idempotency_key(header: &str) -> bool {
     header.contains("idempoten") || header == "repeatability-request-id"
-}
-
-/// Whether a request with this method changes nothing. Source: RFC 9110, 9.2.1.
-pub fn is_read_method(method: &str) -> bool {
-    matches!(method, "GET" | "HEAD" | "OPTIONS" | "TRACE" | "QUERY")
 }
 
 pub(crate) fn is_read_route(route: &str) -> bool {

@@ -6,6 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use ordeal_calls::Access;
 use ordeal_campaign::FaultShare;
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::suite::{CallClasses, CallFault, Placement, Point, SuiteEvent};
@@ -16,7 +17,6 @@ use crate::baseline::Baseline;
 use crate::baseline::trace::{Task, Trace, TracedCall};
 use crate::counter::Counter;
 use crate::observation::request::{is_diagnostic, is_read_route};
-use crate::observation::service_call::Access;
 
 /// For how long a call is held: beyond common timeouts and leases, and then beyond the longest common timeout.
 const HOLD_MS: u64 = 6_000;

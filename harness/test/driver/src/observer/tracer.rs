@@ -7,15 +7,15 @@ use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
+use ordeal_calls::{Access, CallAnswer, Decoder, Label, is_read_method};
 use ordeal_core::suite::CallFault;
 use ordeal_core::{Handling, Party, StreamTap, Wiretap};
 use ordeal_os::mutex::lock;
-use ordeal_test_decisions::{Access, CallAnswer, Label, ServiceCall, is_read_method};
+use ordeal_test_decisions::ServiceCall;
 use tokio::time::Instant;
 
 use super::call_log::{CallHit, FailingCall};
 use super::state::{PartialObservation, RepetitionState};
-use crate::protocol::Decoder;
 
 /// The most calls of a repetition that are kept.
 const CALLS_MAX: usize = 200_000;

@@ -6,9 +6,8 @@
 use std::collections::VecDeque;
 use std::mem::take;
 
-use ordeal_test_decisions::CallAnswer;
-
 use super::framing::{HEADER_BYTES, MESSAGE_BYTES_MAX, header};
+use crate::label::CallAnswer;
 use crate::protocol::parser::{Input, Transaction, WrongProtocol};
 
 /// The most unanswered calls that are kept.

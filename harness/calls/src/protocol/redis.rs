@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use ordeal_os::secrets::mask;
-use ordeal_test_decisions::{Access, CallAnswer, Label};
 
 use super::parser::{Input, Parser, Transaction, WrongProtocol, is_word};
+use crate::label::{Access, CallAnswer, Label};
 
 /// How much is read of an argument.
 const ARGUMENT_BYTES_MAX: usize = 128;

@@ -5,9 +5,8 @@ mod lexer;
 use std::hash::Hash;
 use std::mem::take;
 
-use ordeal_test_decisions::{Access, Label};
-
 use self::lexer::{Lexer, OPERATOR, VALUE};
+use crate::label::{Access, Label};
 
 /// The most tokens that are kept of a statement.
 const TOKENS_MAX: usize = 8_192;

@@ -2,9 +2,9 @@
 
 use ordeal_os::secrets::mask;
 use ordeal_proxy::relay::{Message, is_request};
-use ordeal_test_decisions::{Access, CallAnswer, Label, is_read_method};
 
 use super::parser::{Input, Parser, WrongProtocol, is_word};
+use crate::label::{Access, CallAnswer, Label, is_read_method};
 
 /// The most segments of a path that a label has.
 const SEGMENTS_MAX: usize = 10;

@@ -9,9 +9,9 @@ mod redis;
 mod sql;
 
 use ordeal_core::suite::TURN;
-use ordeal_test_decisions::{Access, CallAnswer, Label};
 
 use self::parser::{Input, Parser, list_names};
+use crate::label::{Access, CallAnswer, Label};
 
 /// The most bytes that wait for the rest of their message.
 const BUFFERED_BYTES_MAX: usize = 64 << 10;
@@ -44,7 +44,7 @@ impl Protocol {
 
 /// Reads one connection.
 #[derive(Default)]
-pub(crate) struct Decoder {
+pub struct Decoder {
     protocol: Protocol,
     input: Input,
     is_callers_turn: bool,
@@ -56,7 +56,7 @@ impl Decoder {
     /// Returns the call that the callee can begin with these bytes. Commands that are sent together are one call.
     ///
     /// With `follows_pause`, the bytes begin a turn even if the last one has no answer.
-    pub(crate) fn caller_sent(&mut self, bytes: &[u8], follows_pause: bool) -> Option<Label> {
+    pub fn caller_sent(&mut self, bytes: &[u8], follows_pause: bool) -> Option<Label> {
         let is_new_turn = !self.is_callers_turn || follows_pause;
         self.is_callers_turn = true;
         match self.parse(bytes) {
@@ -88,7 +88,7 @@ impl Decoder {
     }
 
     /// Reads the callee's bytes. Returns `None` if the real answer is still to come.
-    pub(crate) fn callee_sent(&mut self, bytes: &[u8]) -> Option<CallAnswer> {
+    pub fn callee_sent(&mut self, bytes: &[u8]) -> Option<CallAnswer> {
         self.is_callers_turn = false;
         if let Protocol::Parsed(parser) = &mut self.protocol
             && let Ok(answer) = parser.answer(bytes)

@@ -6,12 +6,11 @@ mod framing;
 
 use std::collections::VecDeque;
 
-use ordeal_test_decisions::{Access, CallAnswer, Label};
-
 use self::answers::{Answers, OpenCall};
 use self::framing::{HEADER_BYTES, MESSAGE_BYTES_MAX, header};
 use super::parser::{Input, NAMES_MAX, Parser, Transaction, WrongProtocol};
 use super::sql::{Script, Statement, UNKNOWN_FUNCTION};
+use crate::label::{Access, CallAnswer, Label};
 
 /// The most prepared statements that are kept.
 const PREPARED_MAX: usize = 1_024;

@@ -1,7 +1,5 @@
 //! What the parsers of all protocols share.
 
-use ordeal_test_decisions::{Access, CallAnswer, Label};
-
 /// The most names in a label.
 pub(super) const NAMES_MAX: usize = 3;
 /// A longer text is no name that a programmer has chosen.
@@ -130,3 +128,4 @@ pub(super) fn is_word(text: &str) -> bool {
     let has_only_letters = text.bytes().all(|byte| byte.is_ascii_alphabetic() || b"-_.".contains(&byte));
     is_version || (has_only_letters && text.len() <= WORD_BYTES_MAX)
 }
+use crate::label::{Access, CallAnswer, Label};
