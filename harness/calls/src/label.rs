@@ -29,6 +29,10 @@ impl Access {
 pub struct Label {
     /// The request without its values: `INSERT orders`.
     pub text: String,
+    /// The same with its conditions, for people: `SELECT coins FROM wallets WHERE id = ? FOR UPDATE`.
+    pub statement: String,
+    /// Its table, or the prefix of its key. It may be empty.
+    pub object: String,
     /// What it does to the data.
     pub access: Access,
     /// Tells a poll from other calls with this text.
@@ -39,6 +43,8 @@ pub struct Label {
     pub is_write_presumed: bool,
     /// Whether it waits for an item, and takes that. In a job, it is no write, because its answer is a delivery.
     pub is_blocking_pop: bool,
+    /// Whether it commits a transaction.
+    pub is_commit: bool,
 }
 
 impl Label {
@@ -46,11 +52,14 @@ impl Label {
     pub fn new(text: String, access: Access, detail: impl Hash) -> Self {
         Label {
             shape: hash((&text, detail)),
+            statement: text.clone(),
+            object: String::new(),
             text,
             access,
             variant: 0,
             is_write_presumed: false,
             is_blocking_pop: false,
+            is_commit: false,
         }
     }
 

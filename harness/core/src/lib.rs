@@ -150,7 +150,7 @@ pub use pace::Condition;
 pub use pages::{begin_page, watch_pages};
 pub use plan::{Check, CheckTime, PLAN_VERSION, Plan, newer};
 pub use properties::{LockLease, Properties, Reads};
-pub use race::{RACE_PROBABILITY, Race, RaceOffset, Turn};
+pub use race::{CallEffect, RACE_PROBABILITY, Race, RaceOffset, Racer, Schedule, StoreCall, Turn};
 pub use reach::Reach;
 pub use regions::Regions;
 pub use rng::{Rng, splitmix64};
@@ -160,7 +160,9 @@ pub use scheduler::{
     Adaptation, Decision, Expectation, FixedPlan, Observation, Order, Scheduler, StepFacts, Wait,
     WriteOutage, outage_ms_min, scheduler_with,
 };
-pub use settings::{Availability, Damage, Derived, NamedSteps, SettingError, Settings, TIME_MS_MAX};
+pub use settings::{
+    Availability, Damage, Derived, NamedSteps, SettingError, Settings, StorePort, TIME_MS_MAX,
+};
 pub use share::Share;
 pub use split::words;
 pub use stage_span::StageSpan;

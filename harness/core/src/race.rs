@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use crate::{Op, Rng};
 
 /// After the first races of a load, the share of its writes that lead to one.
@@ -36,6 +38,63 @@ pub enum RaceOffset {
     Share(f64),
     /// For a generator that knows the latencies of both.
     Time(Duration),
+    /// The second is sent when the first is held at a call to its store, or has ended. Nothing else may run meanwhile.
+    AtCall {
+        /// The number of the first one's calls before it; `None`: the calls are only recorded.
+        call: Option<usize>,
+        /// How long the second takes alone.
+        usual: Duration,
+    },
+}
+
+/// What has happened in a race with [`RaceOffset::AtCall`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Schedule {
+    /// The key of its operations.
+    pub key: String,
+    /// The call at which the first was to be held.
+    pub call: Option<usize>,
+    /// For how long it was; `None` if it has missed that call, or has not waited for it.
+    pub held_ms: Option<u64>,
+    /// The calls of both, in the order in which they went to the store.
+    pub calls: Vec<StoreCall>,
+}
+
+/// A call of a server to its store, without its values.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoreCall {
+    /// The operation for which it was made.
+    pub by: Racer,
+    /// What it does.
+    pub effect: CallEffect,
+    /// Its text; `None` if the protocol is unknown or encrypted.
+    pub statement: Option<String>,
+    /// Its table, or the prefix of its key. It may be empty.
+    pub object: String,
+}
+
+/// An operation of a race.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Racer {
+    /// It is sent first, and held.
+    First,
+    /// It runs meanwhile.
+    Second,
+}
+
+/// What a call does to the data of a store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum CallEffect {
+    /// It changes nothing.
+    Read,
+    /// It writes within a transaction.
+    Change,
+    /// It makes the changes of its transaction take effect.
+    Commit,
+    /// It may change the data for good by itself.
+    Write,
 }
 
 impl Race {

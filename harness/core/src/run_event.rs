@@ -7,7 +7,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::assertions::Assertion;
-use crate::{CallSequence, Condition, ConsumerTrial, CopyComparison, Event, OperatorStatus, Topology};
+use crate::{
+    CallSequence, Condition, ConsumerTrial, CopyComparison, Event, OperatorStatus, Schedule, Topology,
+};
 
 /// An observation of the runner. In a history, it belongs to the process `nemesis`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -154,6 +156,8 @@ pub enum RunEvent {
         /// How many more.
         clients: u16,
     },
+    /// A race was steered at the calls to a store.
+    Steered(Schedule),
     /// These functions never succeeded, and were answered with status 501. The run has not waited for them.
     NotImplemented {
         /// Their names.

@@ -1,6 +1,7 @@
 //! The settings that a run has whatever its workload, and their spelling in `--promise`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
@@ -84,6 +85,10 @@ pub struct Settings {
     pub requests: Option<String>,
     /// The pairs of its writes that `--known` accepts.
     pub known: Option<Vec<String>>,
+    /// Whether its races are steered at the calls to a store.
+    pub steers: Option<bool>,
+    /// The ports of `--store`.
+    pub stores: Option<Vec<StorePort>>,
 
     /// The service in which a test suite runs.
     pub suite_in: Option<String>,
@@ -95,6 +100,17 @@ pub struct Settings {
     pub suite_reconnects: Option<bool>,
     /// How soon after a fault a stack has completed or undone each write of a test suite.
     pub suite_completes_ms: Option<u64>,
+}
+
+/// A port on loopback in front of the store of a running service.
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct StorePort {
+    /// The port that Ordeal opens.
+    pub port: u16,
+    /// Where the store may listen.
+    pub store: Vec<SocketAddr>,
 }
 
 /// A setting that a run can derive from the start and the latency of the system.

@@ -22,6 +22,7 @@ pub struct RunRequest {
     pub suite_refusals: Vec<String>,
     pub requests: Option<PathBuf>,
     pub known: Vec<String>,
+    pub stores: Vec<String>,
     pub plan: Option<PathBuf>,
     pub load: Option<String>,
     /// Whether a person or a test drives the cluster, so that no faults are scheduled.

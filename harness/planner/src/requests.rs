@@ -1,8 +1,9 @@
-//! What `--requests`, `--url` and `--known` change in a plan and in its system.
+//! What `--requests`, `--url`, `--store` and `--known` change in a plan and in its system.
 
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use ordeal_core::{Plan, URL_TARGET, Workload};
+use ordeal_core::{Plan, StorePort, Topology, URL_TARGET, Workload};
 use ordeal_targets::manifest::Manifest;
 use ordeal_targets::{requests_file, set_requests};
 use ordeal_workloads::requests::{NAME, Requests};
@@ -60,7 +61,51 @@ pub(crate) fn apply(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanErr
         plan.duration_ms = LOAD_MS_MAX;
         plan.op_timeout_ms = OP_TIMEOUT_MS;
     }
+    if !request.stores.is_empty() {
+        plan.settings.stores =
+            Some(request.stores.iter().map(|text| store_port(text)).collect::<Result<_, _>>()?);
+    }
+    let stores = plan.settings.stores.as_deref().unwrap_or_default();
+    for address in stores.iter().flat_map(|it| &it.store) {
+        if !address.ip().is_loopback() {
+            return invalid(format!(
+                "--store: {address} is not on this machine; give localhost, 127.0.0.1 or [::1]"
+            ));
+        }
+        if stores.iter().any(|it| *address == (Ipv4Addr::LOCALHOST, it.port).into()) {
+            return invalid(format!(
+                "--store: Ordeal's own port must differ from that of the store, {}",
+                address.port()
+            ));
+        }
+    }
     Ok(())
+}
+
+/// Reads `PORT:HOST:PORT`. No name is looked up.
+fn store_port(text: &str) -> Result<StorePort, PlanError> {
+    let read = || {
+        let (port, store) = text.split_once(':')?;
+        let store = match store.strip_prefix("localhost:").map(str::parse) {
+            Some(Ok(port)) => vec![(Ipv4Addr::LOCALHOST, port).into(), (Ipv6Addr::LOCALHOST, port).into()],
+            _ => vec![store.parse::<SocketAddr>().ok()?],
+        };
+        Some(StorePort { port: port.parse().ok().filter(|port| *port > 0)?, store })
+    };
+    read().ok_or_else(|| {
+        PlanError::Invalid(format!(
+            "--store {text}: expected a free port, and the store on this machine, as in 6543:localhost:5432"
+        ))
+    })
+}
+
+/// Steers the races of a new plan if its servers have a store that Ordeal can stand before.
+pub(crate) fn choose_steering(plan: &mut Plan, topology: &Topology) {
+    let has_store =
+        topology.roles().iter().any(|role| !role.clients) && ordeal_nemesis::machine().no_switch.is_none();
+    if plan.workload == NAME && (has_store || plan.settings.stores.is_some()) {
+        plan.settings.steers = Some(true);
+    }
 }
 
 /// What the user must know before the run: what it skips of the file, and whether it goes to a running service.
@@ -76,6 +121,9 @@ pub(crate) fn warnings(plan: &Plan, workload: &dyn Workload) -> Vec<String> {
             "the records of this run stay in the service at {url}: up to {} keys for the races of the load, and those of controls and further tries",
             plan.keys
         ));
+    }
+    for StorePort { port, .. } in plan.settings.stores.iter().flatten() {
+        warnings.push(format!("start the service now, with 127.0.0.1:{port} as the address of its store"));
     }
     warnings
 }

@@ -153,6 +153,14 @@ impl LiveCluster {
                 nodes,
                 Arc::clone(&config.progress),
             ));
+            if let Some(steering) = &clients.steering {
+                for store in config.plan.settings.stores.iter().flatten() {
+                    let port = ordeal_calls::open_port(store.clone(), steering.gate.clone()).await;
+                    tasks.spawn(
+                        port.map_err(|why| RunError::Plan(format!("--store: port {}: {why}", store.port)))?,
+                    );
+                }
+            }
             tasks.spawn(async move { match heartbeat::watch(&stalls).await {} });
             Ok(LiveCluster {
                 clients,

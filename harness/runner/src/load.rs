@@ -13,6 +13,7 @@ mod service;
 mod source;
 mod spike;
 mod spread;
+mod steering;
 mod unanswered;
 mod unimplemented;
 mod worker;
@@ -43,6 +44,7 @@ use self::overload::Overload;
 use self::service::Service;
 pub(crate) use self::source::Source;
 pub(crate) use self::spike::SpikeTarget;
+use self::steering::Steering;
 use self::unanswered::Unanswered;
 pub(crate) use self::unanswered::is_unanswered;
 use self::unimplemented::Unimplemented;
@@ -83,6 +85,7 @@ pub(crate) struct Clients {
     pub(crate) progress: Arc<Progress>,
     pub(crate) bursts: Bursts,
     pub(crate) service: Option<Service>,
+    pub(crate) steering: Option<Steering>,
     first_writes: Option<FirstWrites>,
     pub(crate) unimplemented: Unimplemented,
     is_draining: AtomicBool,
@@ -134,6 +137,7 @@ impl Clients {
             progress: Arc::clone(&config.progress),
             bursts: Bursts::default(),
             service: properties.availability.clone().map(Service::new),
+            steering: (plan.settings.steers == Some(true)).then(Steering::default),
             first_writes: properties.read_of_key.map(FirstWrites::new),
             unimplemented: Unimplemented::default(),
             is_draining: AtomicBool::new(false),

@@ -134,7 +134,7 @@ impl Workload for Requests {
     fn undisturbed_load(&self, plan: &Plan, phase: Phase) -> Option<Box<dyn Generator>> {
         Some(Box::new(match phase {
             Phase::FinalReads => self.run.judging(plan, self.terms(plan)),
-            Phase::Load if !self.terms(plan).has_faults => return None,
+            Phase::Load if !self.terms(plan).has_faults && !self.terms(plan).steers => return None,
             Phase::Load => self.run.races_before_faults(plan, self.terms(plan)),
             _ => self.run.learning(plan, self.terms(plan)),
         }))

@@ -10,6 +10,8 @@ use super::judge::FAILED_REQUEST;
 #[derive(Clone, Default)]
 pub(super) struct Terms {
     pub(super) has_faults: bool,
+    /// Whether a request can be held at its calls to a store.
+    pub(super) steers: bool,
     /// How long the service may take to recover from them.
     pub(super) patience: Duration,
     /// The service, if Ordeal has not started it.
@@ -25,6 +27,7 @@ impl Terms {
     pub(super) fn of(plan: &Plan, file: &RequestFile) -> Result<Self, String> {
         let mut terms = Terms {
             has_faults: !plan.all_fault_kinds().is_empty(),
+            steers: plan.settings.steers == Some(true),
             patience: plan.ready_timeout(),
             url: plan.options.get(URL_TARGET).filter(|_| plan.target == URL_TARGET).cloned(),
             ..Terms::default()

@@ -4,7 +4,7 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
-use ordeal_core::{ErrorKind, Event, EventKind, Share};
+use ordeal_core::{ErrorKind, Event, EventKind, RunEvent, Schedule, Share};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -74,6 +74,15 @@ impl Sequence {
         let requests = || self.writes[..self.racing()].iter().map(|step| step.request);
         [requests().min().unwrap_or(0), requests().max().unwrap_or(0)]
     }
+}
+
+/// How a race is steered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Hold {
+    /// The request that is sent first.
+    pub(super) first: RequestStep,
+    /// The number of its calls to the store before it is held; `None`: they are only recorded.
+    pub(super) call: Option<usize>,
 }
 
 /// What a key is for.
@@ -208,9 +217,21 @@ pub(super) struct Trial {
     pub(super) failed_request: String,
     /// Whether a request could not be sent.
     pub(super) has_gap: bool,
+    /// `None` unless its race was steered.
+    pub(super) schedule: Option<Schedule>,
 }
 
 impl Trial {
+    /// How its race was meant to be steered.
+    pub(super) fn hold(&self) -> Option<Hold> {
+        let call = self.schedule.as_ref()?.call;
+        Some(Hold { first: self.writes.iter().min_by_key(|it| it.began_ns)?.step, call })
+    }
+
+    pub(super) fn was_held(&self) -> bool {
+        self.schedule.as_ref().is_some_and(|it| it.held_ms.is_some())
+    }
+
     /// Its lead with these writes.
     pub(super) fn sequence(&self, writes: impl IntoIterator<Item = RequestStep>) -> Sequence {
         Sequence { lead: self.lead.iter().map(|it| it.step).collect(), writes: writes.into_iter().collect() }
@@ -358,6 +379,15 @@ impl Trials {
                 Entry::Occupied(first) if *first.get() != at => self.all[*first.get()].forget_name(name),
                 Entry::Occupied(_) => {}
             }
+        }
+    }
+
+    /// Adds the schedule of a race that has ended, if this event has one.
+    pub(super) fn add_schedule(&mut self, event: &Event) {
+        if let Some(RunEvent::Steered(schedule)) = RunEvent::of(event)
+            && let Some(&at) = self.positions.get(&schedule.key)
+        {
+            self.all[at].schedule = Some(schedule);
         }
     }
 

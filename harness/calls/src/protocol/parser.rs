@@ -98,7 +98,7 @@ impl Transaction {
             let objects = list_names(writes.objects.iter().map(String::as_str));
             Label::new(format!("{verb} {objects}"), Access::Write, ())
         };
-        Some(label.with_variant(writes.first_shape))
+        Some(Label { is_commit: true, ..label }.with_variant(writes.first_shape))
     }
 
     pub(super) fn roll_back(&mut self) {

@@ -150,14 +150,15 @@ fn label(name: &str, key: &str) -> Option<Label> {
         // The command of a module may do anything.
         None => Access::Unknown,
     };
-    let text = match key.split_once(':') {
-        Some((prefix, _)) if is_word(prefix) => format!("{name} {prefix}:*"),
-        _ => name.to_owned(),
+    let object = match key.split_once(':') {
+        Some((prefix, _)) if is_word(prefix) => format!("{prefix}:*"),
+        _ => String::new(),
     };
+    let text = format!("{name} {object}").trim_end().to_owned();
     // A script, or a key without an id, is the same each time, and may be one that is polled.
     let is_constant = matches!(name, "EVAL" | "EVALSHA") || key.split(':').all(is_word);
     let label = Label::new(text, access, is_constant.then_some(key));
-    Some(Label { is_write_presumed: kind.is_none(), is_blocking_pop: kind == Some("pop"), ..label })
+    Some(Label { object, is_write_presumed: kind.is_none(), is_blocking_pop: kind == Some("pop"), ..label })
 }
 
 fn read_answer(bytes: &[u8]) -> CallAnswer {

@@ -1,6 +1,7 @@
 //! Reduces statements of SQL to a verb and a table: `INSERT orders`. Literals and comments never become tokens.
 
 mod lexer;
+mod wording;
 
 use std::hash::Hash;
 use std::mem::take;
@@ -30,8 +31,9 @@ impl Statement {
     /// Statements with the same `shape` differ only in their values.
     pub(super) fn query(verb: &str, object: &str, access: Access, shape: impl Hash) -> Self {
         let text = format!("{} {object:.63}", verb.to_ascii_uppercase()).trim_end().to_owned();
-        let object = text.rsplit(' ').next().unwrap_or_default().to_owned();
-        Statement::Query { label: Label::new(text, access, shape), object }
+        let label = Label { object: object.to_owned(), ..Label::new(text, access, shape) };
+        let object = label.text.rsplit(' ').next().unwrap_or_default().to_owned();
+        Statement::Query { label, object }
     }
 }
 
@@ -60,7 +62,7 @@ impl Script {
             self.lexer.push(byte, &mut self.tokens);
             if self.tokens.pop_if(|last| last == ";").is_some() || self.has_ended {
                 let tokens = take(&mut self.tokens);
-                statements.extend(statement(&Vec::from_iter(tokens.iter().map(String::as_str))));
+                statements.extend(worded_statement(&tokens));
             }
             // A list of values counts as one, however long it is.
             if matches!(&self.tokens[..], [.., first, comma, second] if [first, comma, second] == [VALUE, ",", VALUE])
@@ -71,6 +73,15 @@ impl Script {
         }
         statements
     }
+}
+
+fn worded_statement(tokens: &[String]) -> Option<Statement> {
+    let alike = tokens.iter().map(|token| if token.starts_with(OPERATOR) { OPERATOR } else { token });
+    let mut statement = statement(&Vec::from_iter(alike))?;
+    if let Statement::Query { label, .. } = &mut statement {
+        label.statement = wording::in_words(tokens);
+    }
+    Some(statement)
 }
 
 fn statement(all_tokens: &[&str]) -> Option<Statement> {
@@ -129,7 +140,11 @@ fn select(tokens: &[&str], writer: Option<&str>) -> Option<Statement> {
     let writer = format!("{writer:.63}()");
     let object = if from.is_some() { object } else { &writer };
     let text = format!("SELECT {object:.63}").trim_end().to_owned();
-    let label = Label { is_write_presumed: true, ..Label::new(text, Access::Unknown, tokens) };
+    let label = Label {
+        is_write_presumed: true,
+        object: object.to_owned(),
+        ..Label::new(text, Access::Unknown, tokens)
+    };
     Some(Statement::Query { label, object: writer })
 }
 

@@ -17,6 +17,22 @@ fn redis(commands: &[&str]) -> Vec<u8> {
     commands.iter().flat_map(command).collect()
 }
 
+#[test]
+fn a_statement_keeps_its_conditions_and_locks_but_no_value() {
+    let statement = |sql: &str| match &sql::Script::new(false).read(format!("{sql}\0").as_bytes())[..] {
+        [sql::Statement::Query { label, .. }] => label.statement.clone(),
+        _ => panic!("{sql}"),
+    };
+    assert_eq!(
+        statement(r#"select coins from "Wallets" w where w.id = 'hunter' and coins >= 10 for update"#),
+        "SELECT coins FROM wallets w WHERE w.id = ? AND coins >= ? FOR UPDATE"
+    );
+    assert_eq!(statement("UPDATE t SET n = n - $1 /* hunter */"), "UPDATE t SET n = n - ?");
+    assert_eq!(statement("SELECT a, b, c, d, e FROM t"), "SELECT … FROM t");
+    let long = statement(&format!("SELECT a FROM t WHERE {}b = 1 FOR UPDATE", "a = 1 AND ".repeat(50)));
+    assert!(long.chars().count() < 110 && long.ends_with("b = ? FOR UPDATE"), "{long}");
+}
+
 /// Each message begins with its kind, and has `|` for a zero. The server has declined TLS.
 fn postgres(messages: &[&str]) -> Vec<u8> {
     let mut bytes = b"\0\0\0\x08\x04\xd2\x16\x2f\0\0\0\x09\0\x03\0\0\0".to_vec();

@@ -45,6 +45,10 @@ pub(crate) struct RunArgs {
     /// Send the requests to this running service. It must be on this machine, gets no faults, and keeps the records
     #[arg(long, requires = "requests", conflicts_with_all = ["workload", "load", "target", "plan", "stages", "speed"])]
     pub(crate) url: Option<String>,
+    /// Open a port in front of that service's store, e.g. `6543:localhost:5432`, so that requests can be held at their
+    /// calls. Point the service at that port, and start it after Ordeal; may be repeated
+    #[arg(long, value_name = "PORT:HOST:PORT", requires = "url")]
+    pub(crate) store: Vec<String>,
     /// Accept that two of the requests go wrong together, and leave out their race, e.g. 'pay with cancel'; may be
     /// repeated
     #[arg(long, value_name = "PAIR", hide_short_help = true)]
@@ -224,6 +228,7 @@ impl RunArgs {
         request.load = self.load.clone();
         request.requests = self.requests.clone();
         request.known = self.known.clone();
+        request.stores = self.store.clone();
         if let Some(url) = &self.url {
             request.target = Some(URL_TARGET.to_owned());
             request.options.push(format!("{URL_TARGET}={url}"));

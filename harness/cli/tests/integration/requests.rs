@@ -4,6 +4,7 @@ mod controls;
 mod notes;
 mod secrets;
 mod slow;
+mod steered;
 mod wire;
 
 use std::process::Command;

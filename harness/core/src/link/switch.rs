@@ -108,8 +108,8 @@ pub enum Handling {
 
 /// Reads the TCP connections between nodes. It runs on the switch's thread, so it must not block or call the switch.
 pub trait Wiretap: Debug + Send + Sync {
-    /// One node has connected to another.
-    fn opened(&self, caller: usize, callee: usize) -> Box<dyn StreamTap>;
+    /// One node has connected to another. `None`: that connection is not read.
+    fn opened(&self, caller: usize, callee: usize) -> Option<Box<dyn StreamTap>>;
 }
 
 /// Reads one connection. It is dropped when that ends.

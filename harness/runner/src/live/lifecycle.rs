@@ -51,8 +51,12 @@ pub(super) fn build(
             network.set("regions", from, to, rule).map_err(RunError::Plan)?;
         }
     }
-    let cluster = LocalCluster::new(config, spec.clone(), network, journal.clone(), Arc::clone(shared));
-    Ok(Some(Driver::new(config, Arc::clone(clients), Arc::clone(source), Handle::new(cluster))))
+    let cluster =
+        Handle::new(LocalCluster::new(config, spec.clone(), network, journal.clone(), Arc::clone(shared)));
+    if let Some(steering) = &clients.steering {
+        steering.tap(&cluster, clients.topology.clone());
+    }
+    Ok(Some(Driver::new(config, Arc::clone(clients), Arc::clone(source), cluster)))
 }
 
 /// Takes all kinds of fault through this stage.
@@ -166,6 +170,7 @@ async fn start_nodes(
 fn wiring(config: &RunConfig) -> Wiring {
     let needed = config.capture.is_some()
         || config.plan.regions.is_some()
+        || config.plan.settings.steers == Some(true)
         || config.faults.iter().any(|fault| fault.profile().needs_switch);
     if !needed {
         return Wiring::Bridge;

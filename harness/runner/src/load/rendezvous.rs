@@ -34,6 +34,8 @@ pub(super) struct Invitation {
     /// `None`: the next write that the generator gives to the worker.
     pub(super) write: Option<Op>,
     pub(super) delay: Duration,
+    /// In a steered race, it is sent when the sender of this is dropped.
+    pub(super) start: Option<oneshot::Receiver<()>>,
     accepted: Option<oneshot::Sender<()>>,
     _running: oneshot::Sender<()>,
 }
@@ -52,11 +54,21 @@ impl Invitation {
 
 /// The worker that sends the second write.
 pub(super) struct Rival {
+    start: Option<oneshot::Sender<()>>,
     ended: oneshot::Receiver<()>,
     wait: Duration,
 }
 
 impl Rival {
+    /// Lets it send the write of a steered race.
+    pub(super) fn start(&mut self) {
+        self.start = None;
+    }
+
+    pub(super) fn is_running(&mut self) -> bool {
+        self.ended.try_recv() == Err(oneshot::error::TryRecvError::Empty)
+    }
+
     /// Waits until its write has ended, unless that hangs.
     pub(super) async fn finish(self) {
         let _ = timeout(self.wait, self.ended).await;
@@ -106,17 +118,25 @@ impl Rendezvous {
         let (accepted, acceptance) = oneshot::channel();
         let (running, ended) = oneshot::channel();
         let wait_max = WAIT_MAX.max(usual * WAIT_LATENCIES);
-        let delay = match race.offset {
-            RaceOffset::Share(share) => latency.min(wait_max).mul_f64(share),
-            RaceOffset::Time(time) => time,
+        let wait = (latency * WAIT_LATENCIES).clamp(WAIT_MIN, wait_max);
+        let (delay, wait) = match race.offset {
+            RaceOffset::Share(share) => (latency.min(wait_max).mul_f64(share), wait),
+            RaceOffset::Time(time) => (time, wait),
+            RaceOffset::AtCall { .. } => (Duration::ZERO, wait_max),
         };
-        let invitation =
-            Invitation { write: race.second.clone(), delay, accepted: Some(accepted), _running: running };
+        let (starter, start) =
+            matches!(race.offset, RaceOffset::AtCall { .. }).then(oneshot::channel).unzip();
+        let invitation = Invitation {
+            write: race.second.clone(),
+            delay,
+            start,
+            accepted: Some(accepted),
+            _running: running,
+        };
         mutex::lock(&self.invitations).push((places, invitation));
         self.posted.notify_waiters();
-        let wait = (latency * WAIT_LATENCIES).clamp(WAIT_MIN, wait_max);
         timeout(wait, acceptance).await.ok()?.ok()?;
-        Some(Rival { ended, wait })
+        Some(Rival { start: starter, ended, wait })
     }
 
     /// Waits for an invitation to a worker at this place, and takes it. It may be cancelled.

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::{
-    Ask, ErrorKind, Event, EventKind, HttpStatus, Next, Op, Outcome, Process, Race, Turn, upset_nodes,
+    Ask, ErrorKind, Event, EventKind, HttpStatus, Next, Op, Outcome, Process, Race, RaceOffset, RunEvent,
+    Schedule, Turn, upset_nodes,
 };
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -182,6 +183,11 @@ impl<'a> Worker<'a> {
     }
 
     async fn run(&mut self, mut stop: watch::Receiver<bool>) -> Result<(), RunError> {
+        // Steered races run one at a time, so a single worker would make all other writes.
+        if self.clients.steering.is_some() {
+            self.latency.get_or_insert_default();
+            self.source.rendezvous.add_writer(self.ask());
+        }
         loop {
             // A client that answers at once would otherwise never let the others run.
             tokio::task::consume_budget().await;
@@ -269,11 +275,26 @@ impl<'a> Worker<'a> {
         let usual = Duration::from_millis(self.clients.adaptation().latency_ms);
         let rival =
             self.source.rendezvous.invite(self.ask(), &race, self.latency.unwrap_or_default(), usual).await;
-        self.send(&race.first).await?;
-        if let Some(rival) = rival {
+        let Some(rival) = rival else { return self.send(&race.first).await };
+        let clients = self.clients;
+        let (RaceOffset::AtCall { call, usual }, Some(steering)) = (race.offset, &clients.steering) else {
+            self.send(&race.first).await?;
             rival.finish().await;
-        }
-        Ok(())
+            return Ok(());
+        };
+        steering.arm(call).await;
+        let (end, ended) = watch::channel(None);
+        let first = async {
+            let kind = self.invoke(&race.first).await.map(|ended| ended.kind);
+            end.send_replace(Some(*kind.as_ref().unwrap_or(&EventKind::Info)));
+            kind
+        };
+        let (sent, schedule) = tokio::join!(first, steering.play(ended, rival, usual));
+        sent?;
+        let key = race.first.key.as_ref().map(ToString::to_string).unwrap_or_default();
+        let event = RunEvent::Steered(Schedule { key, call, ..schedule }).at(clients.journal.now());
+        self.source.observe(&event);
+        Ok(clients.journal.record(event).await?)
     }
 
     async fn send_second(&mut self, mut invitation: Invitation) -> Result<(), RunError> {
@@ -290,6 +311,9 @@ impl<'a> Worker<'a> {
                 drawn
             }
         };
+        if let Some(start) = invitation.start.take() {
+            _ = start.await;
+        }
         if invitation.delay >= DELAY_MIN {
             tokio::time::sleep(invitation.delay).await;
         }

@@ -11,13 +11,13 @@ use super::breakdown::Breakdown;
 use super::case::{Case, Fit, SECOND_NS, Write, is_judged};
 use super::evidence::{MissingEvidence, Need, Proof};
 use super::excuses::Excused;
-use super::repeats;
 use super::spec::{REPLAYS_OF_DISTURBED, Sample, Specification};
 use super::suspect::{Flaw, Suspect, Symptom};
 use super::tries::{Retried, Tries};
+use super::{repeats, statements};
 use crate::requests::file::Kind;
 use crate::requests::terms::Terms;
-use crate::requests::trial::{Purpose, Sequence, Trial, Trials};
+use crate::requests::trial::{Exchange, Purpose, Sequence, Trial, Trials};
 
 /// Each order is replayed this often, over a second, before a fault is blamed. A field may have few possible values.
 const REPLAYS_MIN: usize = 4;
@@ -80,7 +80,10 @@ impl<'t> Analysis<'t> {
             let symptom = if case.fit.is_wrong() || case.ambiguity(spec).is_some() {
                 Some(Symptom::NoOrder)
             } else {
-                let failure = case.failure(spec, trials).filter(|_| !terms.failing.contains(&case.pair()));
+                let counts = |failed: &&Exchange| {
+                    !terms.failing.contains(&case.pair()) && (failed.is_blocked() || !trial.was_held())
+                };
+                let failure = case.failure(spec, trials).filter(counts);
                 failure.map(Symptom::Failure).or(repeats.remove(&*trial.key).map(Symptom::Repeat))
             };
             let missing = analysis.missing_order(&case, symptom.is_some());
@@ -138,6 +141,8 @@ impl<'t> Analysis<'t> {
             let suspect = &self.suspects[at];
             (
                 suspect.is_weak,
+                !suspect.case.trial.was_held(),
+                !statements::has_outdated_read(suspect.case.trial),
                 suspect.age_ns,
                 suspect.case.writes.len() > 2,
                 Reverse(frequency[&suspect.case.trial.scenario()]),

@@ -23,10 +23,11 @@ use super::rules::{
     ANSWERED, BROKEN_REQUEST, DURABLE, FRESH, LIMITED, NAME, ONCE, PASSED_LIMIT, RULES, SERIAL, WHOLE,
     anomaly_name,
 };
+use super::schedules::{Schedules, has_turns};
 use super::script::{Address, Script};
 use super::spec::Specification;
-use super::suspect::{Flaw, Symptom};
-use super::words;
+use super::suspect::{Flaw, Suspect, Symptom};
+use super::{statements, words};
 use crate::http::local_host;
 use crate::requests::answer::Received;
 use crate::requests::file::{Kind, RequestFile};
@@ -81,6 +82,7 @@ impl Intake for Observed<'_> {
         for (input, invocation, end, answer) in operations {
             trials.add(&checker.file, &input, invocation, &end, answer);
         }
+        events.iter().for_each(|event| trials.add_schedule(event));
         let spec = Specification::of(&checker.file, &trials);
         let analysis = Analysis::of(&spec, &trials, &checker.terms);
         let windows = Timeline::of(&events).faults;
@@ -139,7 +141,7 @@ impl<'t> Report<'_, 't> {
             Finding::new(NAME, Verdict::Unknown, doubt)
         } else {
             let keys = count(self.cases().count(), "key");
-            notes.splice(..0, pairs.worth());
+            notes.splice(..0, pairs.worth().into_iter().chain(self.steered()));
             Finding::new(NAME, Verdict::Valid, format!("an order of its requests explains each of {keys}"))
         };
         let finding = self.with_pairs(self.with_chances(finding, pairs.all_races()), &pairs, notes);
@@ -153,7 +155,16 @@ impl<'t> Report<'_, 't> {
     fn excuses(&self, pairs: &Pairs) -> Vec<(Excused, usize, String)> {
         let Analysis { spec, terms, trials, .. } = self.analysis;
         let mut excuses = Vec::new();
-        let further = trials.all.iter().filter(|it| matches!(it.purpose, Purpose::Control | Purpose::Again));
+        let held = Vec::from_iter(trials.all.iter().filter(|it| it.was_held()).filter_map(|it| it.failure));
+        if let Some(&first) = held.first() {
+            let name = &spec.file.requests[first].name;
+            let example = format!("`{name}` failed while a request was held at a call to the store");
+            excuses.push((Excused::FailureInHold, held.len(), example));
+        }
+        let further = trials
+            .all
+            .iter()
+            .filter(|it| matches!(it.purpose, Purpose::Control | Purpose::Again) && !it.was_held());
         let calm = self.calm_writes().filter(|it| is_failure(it.status())).map(|it| it.step.request);
         let failed = Vec::from_iter(calm.chain(further.filter_map(|it| it.failure)));
         if let Some(&first) = failed.first() {
@@ -186,6 +197,7 @@ impl<'t> Report<'_, 't> {
         let Violation { flaw, proof, example, keys } = *violation;
         let case = &example.case;
         let mut lines = words::comparison(spec, example);
+        lines.extend(statements::lines(spec.file, case.trial));
         lines.push(words::recurrence(spec, violation));
         let mut cited = Vec::from_iter(&case.trial.writes);
         match &example.symptom {
@@ -213,7 +225,10 @@ impl<'t> Report<'_, 't> {
         if let Proof::Recurred { .. } = proof {
             anomaly.alternatives.extend(words::way_to_accept(spec, example));
             anomaly.known_as = example.kind().1.map(|pair| words::pair(spec.file, pair));
-            anomaly.script = example.has_script(spec).then(|| {
+            // A script can only time its requests.
+            let is_timed = |it: &Suspect<'_>| it.kind() == example.kind() && !it.case.trial.was_held();
+            let has_script = example.has_script(spec) && self.analysis.suspects.iter().any(is_timed);
+            anomaly.script = has_script.then(|| {
                 let script = Script::of(self.analysis, violation, &self.address);
                 ordeal_core::Script {
                     text: script.text(),
@@ -282,9 +297,21 @@ impl<'t> Report<'_, 't> {
             .tested(&WHOLE, self.interrupted().count())
     }
 
-    /// The requests of races that have ended before the first fault.
+    /// How many schedules were tried, if any.
+    fn steered(&self) -> Option<String> {
+        let Analysis { spec, trials, .. } = self.analysis;
+        let (tried @ 1.., all) = Schedules::of(spec, trials).count() else { return None };
+        let mut text =
+            format!("requests were held at their calls to the store in {tried} of {all} schedules");
+        if trials.all.iter().any(has_turns) {
+            text += &format!(". {}", statements::NO_STATEMENTS);
+        }
+        Some(text)
+    }
+
+    /// The requests of races without a hold that have ended before the first fault.
     fn calm_writes(&self) -> impl Iterator<Item = &Exchange> {
-        let writes = self.cases().flat_map(|case| &case.trial.writes);
+        let writes = self.cases().filter(|case| !case.trial.was_held()).flat_map(|case| &case.trial.writes);
         writes.filter(|it| self.windows.iter().all(|window| it.ended_ns < window.from_ns))
     }
 
@@ -331,6 +358,12 @@ impl<'t> Report<'_, 't> {
         let mut left_out = Vec::new();
         if let Some(few) = pairs.named(Outcome::FewRaces).filter(|_| finding.verdict == Verdict::Invalid) {
             left_out.push(format!("enough races of {few} (the report has all pairs)"));
+        }
+        if self.analysis.terms.steers && self.steered().is_none() {
+            left_out.push(
+                "races that are held at a call to the store (no call of a request has arrived there)"
+                    .to_owned(),
+            );
         }
         if let Some(stateless) = pairs.named(Outcome::NoState) {
             left_out.push(format!("races of {stateless} (no state was found in which both have an effect)"));

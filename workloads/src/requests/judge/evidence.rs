@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ordeal_core::Share;
 
-use crate::requests::trial::{Sequence, Trial};
+use crate::requests::trial::{Hold, Sequence, Trial};
 
 /// After faults, a replay that must get older than this comes last, and only if no race is confirmed.
 const SLOW_AGE: Duration = Duration::from_secs(20);
@@ -39,13 +39,14 @@ pub(in crate::requests) enum Need<'t> {
 }
 
 /// Where and when the requests of a race that went wrong are sent again.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(in crate::requests) struct Placement {
     pub(in crate::requests) same_node: bool,
     /// How long the race has taken. The writes of its controls come as late.
     pub(in crate::requests) time: Duration,
     /// The time before the write that follows it.
     pub(in crate::requests) pause: Duration,
+    pub(in crate::requests) hold: Option<Hold>,
 }
 
 impl Need<'_> {

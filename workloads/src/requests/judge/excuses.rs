@@ -9,6 +9,8 @@ pub(super) enum Excused {
     /// A read lagged for longer than `@settle`, near a fault.
     Lag,
     FailureInFault,
+    /// A request failed in a race in which one was held at a call to its store.
+    FailureInHold,
     /// A request failed long after a fault.
     FailureAfterFault,
     /// A request failed as it does in the controls, or met a lock that may have ended a moment later.
@@ -32,6 +34,7 @@ impl Excused {
         match self {
             Excused::Lag => (&FRESH, Allowed("A fault may delay an effect beyond `@settle`")),
             Excused::FailureInFault => (&ANSWERED, Allowed("A request may fail during a fault")),
+            Excused::FailureInHold => (&ANSWERED, Allowed("A request may fail if the store is slow")),
             Excused::FailureAfterFault => (&ANSWERED, Undecidable("An earlier fault may have caused that")),
             Excused::FailureWithoutRace => {
                 (&ANSWERED, Undecidable("That also occurred without a race, or was not seen to last"))

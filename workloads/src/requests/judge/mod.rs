@@ -17,9 +17,11 @@ mod repeats;
 mod resets;
 pub(super) mod rest;
 mod rules;
+pub(super) mod schedules;
 mod script;
 mod signs;
 pub(super) mod spec;
+mod statements;
 mod suspect;
 #[cfg(test)]
 mod tests;

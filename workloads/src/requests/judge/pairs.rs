@@ -12,7 +12,7 @@ use super::words;
 use crate::requests::file::Kind;
 use crate::requests::trial::Sequence;
 
-/// A pass needs so many races of each pair.
+/// A pass needs so many timed races of each pair.
 pub(in crate::requests) const RACES_MIN: usize = 15;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -47,7 +47,7 @@ pub(in crate::requests) fn is_contested(spec: &Specification<'_>, race: &Sequenc
 }
 
 fn is_race(spec: &Specification<'_>, case: &Case<'_>) -> bool {
-    case.has_raced(spec) && is_contested(spec, &case.trial.scenario())
+    case.trial.schedule.is_none() && case.has_raced(spec) && is_contested(spec, &case.trial.scenario())
 }
 
 /// The number of races of each pair that needs some.

@@ -47,10 +47,12 @@ impl<'t> Tries<'_, 't> {
     pub(super) fn of(&self, witness: usize) -> (Retried, Option<MissingEvidence<'t>>) {
         let suspect = &self.suspects[witness];
         let sequence = suspect.case.trial.scenario();
+        let hold = suspect.case.trial.hold();
         // A race that has failed lacks the requests after it.
         let is_same_race = |it: &&Trial| {
             let other = it.scenario();
             !(self.spec.needs_quiet && it.is_interleaved)
+                && it.hold() == hold
                 && other.lead == sequence.lead
                 && other.writes.len() >= sequence.racing()
                 && sequence.writes.starts_with(&other.writes)
@@ -101,8 +103,8 @@ impl<'t> Tries<'_, 't> {
                 need: Need::Tries {
                     races,
                     controls: controls_per_race,
-                    is_alone: is_confirmed || self.spec.needs_quiet,
-                    placement: Placement { same_node, time, pause },
+                    is_alone: is_confirmed || self.spec.needs_quiet || hold.is_some(),
+                    placement: Placement { same_node, time, pause, hold },
                 },
                 sequence,
             }

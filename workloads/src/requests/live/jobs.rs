@@ -6,9 +6,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use ordeal_core::{
-    Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Race, RaceOffset, Rng, Turn, URL_TARGET,
-};
+use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Race, Rng, Turn, URL_TARGET};
 use ordeal_os::mutex::lock;
 use serde_json::{Value, json};
 
@@ -264,14 +262,14 @@ impl Jobs {
 
     /// Returns a write of the race, because only that is given to [`Generator::arrange`].
     fn prepare_race(&mut self, job: usize, mut steps: [RequestStep; 2], aim: Aim) -> Option<Op> {
-        let delay = timing::arrange(&mut steps, aim, &lock(&self.trials), &mut self.rng);
+        let offset = timing::arrange(&mut steps, aim, &lock(&self.trials), &mut self.rng);
         let [first, second] = steps.map(|step| self.op(job, Role::Write, step));
         let (first, second) = first.zip(second)?;
         let is_read = self.session.file.requests[steps[0].request].kind == Kind::Read;
         let write = if is_read { second.clone() } else { first.clone() };
         let same_node =
             if let Aim::Repeat(Placement { same_node, .. }) = aim { same_node } else { self.rng.chance(0.5) };
-        self.race = Some(Race { first, second: Some(second), same_node, offset: RaceOffset::Time(delay) });
+        self.race = Some(Race { first, second: Some(second), same_node, offset });
         Some(write)
     }
 
@@ -351,7 +349,8 @@ impl Generator for Jobs {
     }
 
     fn observe(&mut self, end: &Event) {
-        let Some(input) = end.process.client().and_then(|process| self.open.remove(&process)) else { return };
+        let Some(process) = end.process.client() else { return lock(&self.trials).add_schedule(end) };
+        let Some(input) = self.open.remove(&process) else { return };
         let began =
             end.key.as_ref().and_then(|key| lock(&self.session.times).remove(&(key.to_string(), input.n)));
         let time = began.map(|began| began.elapsed()).unwrap_or_default();

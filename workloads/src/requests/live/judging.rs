@@ -1,6 +1,6 @@
 //! What a run sends after the healing: the reads of all keys, and the evidence that the analysis lacks.
 //!
-//! Before faults, it races each pair, and sends the same evidence for that.
+//! Before the load, it steers the races. If faults follow, it also times them, and sends the same evidence for both.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use super::jobs::{Action, Batch, BatchSource, Job, reads};
 use super::replays::{Preparation, RETRY_PAUSE, Replays, SPARE_ATTEMPTS, with_controls};
+use super::steering::Steering;
 use super::timing::Aim;
 use crate::requests::file::Kind;
 use crate::requests::judge::analysis::Analysis;
@@ -36,6 +37,8 @@ const TOP_UPS_MAX: usize = 8;
 /// The steps before the faults, and those after the healing, in their order.
 #[derive(Clone, Copy)]
 enum Stage {
+    /// Holds requests at their calls to the store, before the load.
+    Steering,
     /// Races each pair, before the faults.
     Races,
     /// Goes on to the evidence for those races.
@@ -55,6 +58,7 @@ enum Stage {
 pub(super) struct Judging {
     replays: Replays,
     stage: Stage,
+    steering: Steering,
     terms: Terms,
     deadline: Instant,
     has_probed: bool,
@@ -75,6 +79,11 @@ impl BatchSource for Judging {
         let file = Arc::clone(&self.replays.session.file);
         let spec = Specification::of(&file, trials);
         Ok(match self.stage {
+            Stage::Steering => self.steering.next(&spec, trials, scenarios).or_else(|| {
+                self.stage = Stage::Races;
+                self.deadline += self.steering.begun.elapsed();
+                self.terms.has_faults.then(|| Batch::AtOnce(Vec::new()))
+            }),
             Stage::Races => {
                 self.stage = Stage::Raced;
                 self.top_up(&Analysis::of(&spec, trials, &self.terms.clone()), scenarios)
@@ -115,6 +124,7 @@ impl Judging {
         Judging {
             replays,
             stage: if terms.has_faults { Stage::Recovery } else { Stage::Repeats },
+            steering: Steering::new(spare_keys),
             terms,
             deadline: deadline(trials),
             has_probed: false,
@@ -128,7 +138,8 @@ impl Judging {
 
     /// Races first, and leaves out the steps that look at what the load and its faults have left.
     pub(super) fn without_load(self) -> Self {
-        Judging { stage: Stage::Races, deadline: self.deadline + RACING_TIME, ..self }
+        let stage = if self.terms.steers { Stage::Steering } else { Stage::Races };
+        Judging { stage, deadline: self.deadline + RACING_TIME, ..self }
     }
 
     /// `None` if the service does not recover, because its replays would be no specification.

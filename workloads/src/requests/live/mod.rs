@@ -9,6 +9,7 @@ mod proof;
 mod replays;
 pub(super) mod rounds;
 pub(super) mod session;
+mod steering;
 pub(super) mod timing;
 mod tour;
 mod values;

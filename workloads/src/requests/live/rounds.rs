@@ -71,7 +71,8 @@ impl Run {
     }
 
     fn replays(&self, plan: &Plan) -> Replays {
-        let is_running = plan.target == URL_TARGET;
+        // With `--store`, the service can only start after Ordeal.
+        let is_running = plan.target == URL_TARGET && plan.settings.stores.is_none();
         let patience = Duration::from_millis(if is_running { 0 } else { plan.ready_timeout_ms });
         Replays {
             session: Arc::clone(&self.session),

@@ -3,10 +3,10 @@
 use std::cmp::Reverse;
 use std::time::{Duration, Instant};
 
-use ordeal_core::Rng;
+use ordeal_core::{RaceOffset, Rng};
 
 use crate::requests::judge::evidence::Placement;
-use crate::requests::trial::{RequestStep, Trials};
+use crate::requests::trial::{Hold, RequestStep, Trials};
 
 /// With each 429, the pause between requests grows by this factor and this time. Other answers shorten it.
 const SLOWER: f64 = 1.15;
@@ -20,7 +20,7 @@ const TIMER_LAG: Duration = Duration::from_millis(1);
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Aim {
     Nothing,
-    /// It is placed like one that went wrong.
+    /// It is steered, or placed like one that went wrong.
     Repeat(Placement),
     /// The quicker request begins in the first half of the slower one.
     Overlap,
@@ -28,8 +28,12 @@ pub(super) enum Aim {
 
 /// Orders the requests of a race, and returns how much later the second is sent. Some races begin together, some end
 /// together, and in the others the second begins anywhere within the first.
-pub(super) fn arrange(steps: &mut [RequestStep; 2], aim: Aim, trials: &Trials, rng: &mut Rng) -> Duration {
+pub(super) fn arrange(steps: &mut [RequestStep; 2], aim: Aim, trials: &Trials, rng: &mut Rng) -> RaceOffset {
     let latency = |step: RequestStep| Duration::from_nanos(trials.latency_ns(step.request));
+    if let Aim::Repeat(Placement { hold: Some(Hold { first, call }), .. }) = aim {
+        steps.sort_by_key(|step| *step != first);
+        return RaceOffset::AtCall { call, usual: latency(steps[1]) };
+    }
     let share = rng.below(100) as f64 / 100.0;
     let draw = rng.below(10);
     if aim == Aim::Overlap || draw >= 6 {
@@ -42,7 +46,7 @@ pub(super) fn arrange(steps: &mut [RequestStep; 2], aim: Aim, trials: &Trials, r
         3..6 => first.mul_f64(share),
         _ => first.saturating_sub(second.mul_f64(0.5 + 1.5 * share)),
     };
-    delay.saturating_sub(TIMER_LAG)
+    RaceOffset::Time(delay.saturating_sub(TIMER_LAG))
 }
 
 /// Keeps the requests just below a rate limit, because a key ends at its first 429.

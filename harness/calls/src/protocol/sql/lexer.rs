@@ -5,7 +5,7 @@ use std::mem::take;
 
 /// The token for any literal or parameter.
 pub(super) const VALUE: &str = "?";
-/// The token for any character of an operator.
+/// The token for a character of an operator is this one, followed by that character.
 pub(super) const OPERATOR: &str = "+";
 /// The token for a name that has a secret.
 const MASKED: &str = "*";
@@ -87,8 +87,8 @@ impl Lexer {
 
             (State::Mark(b'-'), b'-') => State::LineComment,
             (State::Mark(b'/'), b'*') => State::BlockComment { depth: 1, last: 0 },
-            (State::Mark(_), _) => {
-                tokens.push(OPERATOR.to_owned());
+            (State::Mark(mark), _) => {
+                tokens.push(operator(mark));
                 self.follows_escapes = false;
                 self.begin(byte, tokens)
             }
@@ -137,7 +137,7 @@ impl Lexer {
             b'"' => return State::QuotedName,
             b'.' | b',' | b'(' | b')' | b';' => (Some(char::from(byte).to_string()), State::Between),
             _ if is_in_name(byte) => (None, State::Word),
-            _ => (Some(OPERATOR.to_owned()), State::Between),
+            _ => (Some(operator(byte)), State::Between),
         };
         tokens.extend(token);
         self.word.push(byte);
@@ -166,6 +166,10 @@ impl Lexer {
         let is_closed = matched > 0 && byte == b'$';
         if is_closed { State::Between } else { State::DollarQuoted { matched: matched + 1 } }
     }
+}
+
+fn operator(byte: u8) -> String {
+    format!("{OPERATOR}{}", char::from(byte))
 }
 
 fn is_in_name(byte: u8) -> bool {

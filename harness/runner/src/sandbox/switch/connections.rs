@@ -260,7 +260,7 @@ impl Connections {
                 && !tcp.ports.iter().any(|port| PROBE_PORTS.contains(port))
             {
                 let next = connection.sides.each_ref().map(|side| side.first);
-                connection.tapped = Some(Tapped { tap: wiretap.opened(caller, callee), next });
+                connection.tapped = wiretap.opened(caller, callee).map(|tap| Tapped { tap, next });
             }
             self.known.insert(key, connection);
         }

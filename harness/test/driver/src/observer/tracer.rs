@@ -66,8 +66,8 @@ impl fmt::Debug for Tracer {
 }
 
 impl Wiretap for Tracer {
-    fn opened(&self, caller: usize, callee: usize) -> Box<dyn StreamTap> {
-        Box::new(TracedConnection {
+    fn opened(&self, caller: usize, callee: usize) -> Option<Box<dyn StreamTap>> {
+        Some(Box::new(TracedConnection {
             tracer: self.clone(),
             caller,
             callee,
@@ -76,7 +76,7 @@ impl Wiretap for Tracer {
             unanswered_label: None,
             pending: None,
             routine_shapes: BTreeSet::new(),
-        })
+        }))
     }
 }
 

@@ -1,0 +1,63 @@
+use super::*;
+
+const LONG: Duration = Duration::from_secs(3_600);
+
+fn send(connection: &mut Box<dyn StreamTap>, command: &str) -> Handling {
+    connection.sent(Party::Caller, format!("{command}\r\n").as_bytes())
+}
+
+fn finish(gate: &Gate) -> Vec<String> {
+    gate.finish()
+        .iter()
+        .map(|call| format!("{:?} {}", call.by, call.statement.as_deref().unwrap_or("-")))
+        .collect()
+}
+
+#[test]
+fn the_first_request_is_held_at_its_call_while_the_second_passes() {
+    let gate = Gate::default();
+    let [mut first, mut second, mut worker] = [(); 3].map(|()| gate.connection());
+    gate.listen(true);
+    assert_eq!(send(&mut worker, "INCR ticks"), Handling::Pass);
+    gate.listen(false);
+    gate.arm(Some(1));
+    assert_eq!([send(&mut worker, "INCR ticks"), send(&mut first, "GET coins:1")], [Handling::Pass; 2]);
+    assert!(!gate.is_holding());
+    assert_eq!(send(&mut first, "SET coins:1 5"), Handling::Hold);
+    assert_eq!(send(&mut worker, "INCR ticks"), Handling::Pass);
+    gate.admit_second();
+    assert_eq!(send(&mut second, "DEL coins:1"), Handling::Pass);
+    second.sent(Party::Callee, b":1\r\n");
+    assert!(gate.is_holding() && !gate.is_second_waiting(LONG) && gate.is_second_waiting(Duration::ZERO));
+    gate.release(false);
+    assert_eq!(send(&mut second, "GET log:1"), Handling::Pass);
+    assert_eq!(
+        finish(&gate),
+        ["First GET coins:*", "Second DEL coins:*", "First SET coins:*", "First GET log:*"]
+    );
+}
+
+#[test]
+fn a_call_that_the_request_has_not_waited_for_is_not_held_again() {
+    let gate = Gate::default();
+    let mut connection = gate.connection();
+    for expected in [Handling::Hold, Handling::Pass] {
+        gate.arm(Some(0));
+        assert_eq!(send(&mut connection, "INCR ticks"), expected);
+        gate.disown();
+        gate.finish();
+    }
+}
+
+#[test]
+fn an_unknown_protocol_is_held_at_its_turns() {
+    let gate = Gate::default();
+    let mut connection = gate.connection();
+    connection.sent(Party::Callee, b"a greeting of the server");
+    gate.arm(Some(1));
+    assert_eq!([send(&mut connection, "one"), send(&mut connection, "turn")], [Handling::Pass; 2]);
+    connection.sent(Party::Callee, b"an answer");
+    assert_eq!(send(&mut connection, "another"), Handling::Hold);
+    gate.release(false);
+    assert_eq!(finish(&gate), ["First -"; 2]);
+}

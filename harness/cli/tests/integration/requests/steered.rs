@@ -1,0 +1,93 @@
+//! Races that are steered at the calls to a store.
+
+use std::process::Command;
+
+use super::{anomalies, finding};
+use crate::common::{Folder, Printed, need_sandbox, path_with_ordeal};
+
+const FILE: &str =
+    "### open\n# @setup\nPUT /{{key}}\n\n### spend\nPOST /{{key}}/{{n}}\n\n### get\nGET /{{key}}\n";
+const MANIFEST: &str = r#"name = "wallet"
+requests = "wallet.http"
+options.trait = { about = "see wallet.py", default = "locked" }
+
+[roles.api]
+count = 2
+clients = true
+after = ["redis"]
+port = 8000
+program = "./wallet.py"
+args = ["{trait}", "{ip}", "{redis.ip}", "6379"]
+
+[roles.redis]
+port = 6379
+program = "redis-server"
+args = ["--bind", "{ip}", "--protected-mode", "no", "--save", ""]
+"#;
+
+fn folder() -> Folder {
+    need_sandbox();
+    ordeal_testing::need_program("redis-server", "redis-server");
+    Folder::with(&[
+        ("wallet.py", include_str!("wallet.py")),
+        ("wallet.http", FILE),
+        ("target.toml", MANIFEST),
+    ])
+}
+
+fn assert_statements(folder: &Folder, run: &str) {
+    assert_eq!(anomalies(folder, run), ["wrong-state `spend` with `spend`"]);
+    let message = finding(folder, run)["anomalies"][0].to_string();
+    let mut rest = &message[..];
+    for line in
+        ["A: GET coins:*  ← outdated", "B: GET coins:*", "B: DECRBY coins:*", "A: DECRBY coins:*  ← held"]
+    {
+        rest = rest.split_once(line).unwrap_or_else(|| panic!("{line}: {message}")).1;
+    }
+    assert!(!message.contains("INCR"), "{message}");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_held_request_shows_its_statements_and_a_lock_passes_every_schedule() {
+    let folder = folder();
+    folder.call("run --target . --faults none --for 2s -o trait=bug-unlocked --out broken").exits(1);
+    assert_statements(&folder, "broken");
+    folder.call("check broken").exits(1).prints("B: DECRBY coins:*");
+    folder.call("run --target . --faults none --for 2s --out locked").exits(0).says("schedules");
+    assert!(folder.read("locked/history.jsonl").contains("SET lock:*"));
+}
+
+#[test]
+#[ignore = "long"]
+fn a_running_service_is_steered_through_a_port_and_may_start_later() {
+    let folder = folder();
+    ordeal_testing::need_program("ip", "iproute2");
+    let script = "ip link set lo up; redis-server --bind 127.0.0.1 --save '' >redis.log & store=$!
+        run='ordeal run --requests wallet.http --url http://127.0.0.1:8000 --keys 60 --store 6380:localhost:6379'
+        $run --out steered >steered.log 2>&1 & ordeal=$!
+        until redis-cli -p 6380 ping 2>&1 | grep -q PONG; do kill -0 $ordeal || break; sleep 0.1; done
+        ./wallet.py bug-unlocked 127.0.0.1 127.0.0.1 6380 >server.log 2>&1 & server=$!
+        wait $ordeal; kill $server; wait $server; cat steered.log
+        ./wallet.py locked 127.0.0.1 127.0.0.1 6379 >server.log 2>&1 & trap \"kill $! $store\" EXIT
+        $run --out past";
+    let mut shell = Command::new("unshare");
+    shell.args(["-rn", "sh", "-c", script]).env("PATH", path_with_ordeal()).env("ORDEAL_ENGINE", "none");
+    Printed::of(shell.current_dir(folder.root())).exits(0).says("no call of a request has arrived");
+    assert_statements(&folder, "steered");
+}
+
+#[test]
+fn a_store_must_be_on_this_machine() {
+    let folder = Folder::with(&[("wallet.http", FILE)]);
+    for (store, why) in [
+        ("6380:192.0.2.1:6379", "is not on this machine"),
+        ("6380:example.invalid:6379", "as in 6543:localhost:5432"),
+        ("6379", "as in 6543:localhost:5432"),
+        ("6379:localhost:6379", "must differ"),
+    ] {
+        let command =
+            format!("run --requests wallet.http --url http://127.0.0.1:8000 --store {store} --dry-run");
+        folder.call(&command).exits(2).says(why);
+    }
+}

@@ -1,0 +1,180 @@
+//! The few statements that explain a steered race, in the order in which they ran.
+
+use ordeal_core::{CallEffect, Racer, Schedule, StoreCall};
+
+use super::schedules::has_turns;
+use crate::requests::file::RequestFile;
+use crate::requests::trial::Trial;
+
+const STATEMENTS_MAX: usize = 10;
+pub(super) const NO_STATEMENTS: &str = "Ordeal reads the statements of PostgreSQL and Redis without TLS; \
+                                        for PostgreSQL, connect with `sslmode=disable`";
+
+/// Why a statement is shown, the strongest reason first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Reason {
+    OutdatedRead,
+    Held,
+    /// It is the first change of its table by its request, or a commit.
+    Write,
+    /// It is its request's last read of a table before a write of that table.
+    Read,
+}
+
+/// None unless a request of this key was held.
+pub(super) fn lines(file: &RequestFile, trial: &Trial) -> Vec<String> {
+    let Some(schedule @ Schedule { held_ms: Some(held_ms), call: Some(call), .. }) = &trial.schedule else {
+        return Vec::new();
+    };
+    let mut racing = Vec::from_iter(&trial.writes);
+    racing.sort_by_key(|it| it.began_ns);
+    let name = |at: usize| racing.get(at).map_or("", |it| &*file.requests[it.step.request].name);
+    let mut lines = vec![format!(
+        "A is `{}`, which was held for {held_ms} ms before its call {} to the store. B is `{}`, which was sent meanwhile.",
+        name(0),
+        call + 1,
+        name(1)
+    )];
+    if has_turns(trial) {
+        lines.push(format!("{NO_STATEMENTS}."));
+    }
+    for (call, reason) in shown(schedule) {
+        let Some(statement) = &call.statement else { continue };
+        let racer = if call.by == Racer::First { "A" } else { "B" };
+        let mark = match reason {
+            Reason::OutdatedRead => "  ← outdated when it is used",
+            Reason::Held => "  ← held until here",
+            Reason::Write | Reason::Read => "",
+        };
+        lines.push(format!("{racer}: {statement}{mark}"));
+    }
+    lines
+}
+
+fn shown(Schedule { call: held, calls, .. }: &Schedule) -> Vec<(&StoreCall, Reason)> {
+    let of_first = (0..calls.len()).filter(|&at| calls[at].by == Racer::First);
+    let held = held.and_then(|number| of_first.clone().nth(number));
+    let outdated = outdated_reads(calls);
+    let reason = |at: usize| {
+        let StoreCall { by, effect, object, .. } = &calls[at];
+        let is_like = |other: &&StoreCall| other.by == *by && other.object == *object;
+        match effect {
+            _ if outdated.contains(&at) => Some(Reason::OutdatedRead),
+            _ if Some(at) == held => Some(Reason::Held),
+            // Of a poll, only the last attempt is shown.
+            CallEffect::Write if calls[at + 1..].iter().find(|next| next.by == *by) == Some(&calls[at]) => {
+                None
+            }
+            CallEffect::Commit | CallEffect::Write => Some(Reason::Write),
+            CallEffect::Change => calls[..at].iter().filter(is_like).all(is_read).then_some(Reason::Write),
+            CallEffect::Read => calls[at + 1..]
+                .iter()
+                .find(is_like)
+                .is_some_and(|next| !is_read(next))
+                .then_some(Reason::Read),
+        }
+    };
+    let mut shown = Vec::from_iter((0..calls.len()).filter_map(|at| Some((reason(at)?, at))));
+    shown.sort_unstable();
+    shown.truncate(STATEMENTS_MAX);
+    shown.sort_unstable_by_key(|(_, at)| *at);
+    shown.into_iter().map(|(reason, at)| (&calls[at], reason)).collect()
+}
+
+/// Whether the statements of this key show why it went wrong.
+pub(super) fn has_outdated_read(trial: &Trial) -> bool {
+    trial.schedule.as_ref().is_some_and(|schedule| !outdated_reads(&schedule.calls).is_empty())
+}
+
+/// The reads after which a write of the other request takes effect, before one of the reader does.
+///
+/// The best evidence is a request's last read of the table that is written, before its next write. But it may first write
+/// something else, and a view names no table that is written.
+fn outdated_reads(calls: &[StoreCall]) -> Vec<usize> {
+    let effect_of = |write: usize| match calls[write].effect {
+        CallEffect::Read => None,
+        CallEffect::Change => (write..calls.len())
+            .find(|&at| calls[at].by == calls[write].by && calls[at].effect == CallEffect::Commit),
+        CallEffect::Commit | CallEffect::Write => Some(write),
+    };
+    let writes = Vec::from_iter((0..calls.len()).filter_map(|at| Some((&calls[at], effect_of(at)?))));
+    let is_outdated = |at: usize, needs_table: bool, needs_next: bool| {
+        let read = &calls[at];
+        let is_related = |other: &StoreCall| !needs_table || other.object == read.object;
+        let later = writes.iter().filter(|(_, effect)| *effect > at);
+        let own = later.clone().filter(|(write, _)| write.by == read.by).map(|(_, effect)| *effect);
+        let Some(used) = (if needs_next { own.min() } else { own.max() }) else { return false };
+        is_read(read)
+            && !calls[at + 1..used].iter().any(|it| it.by == read.by && is_read(it) && is_related(it))
+            && later
+                .into_iter()
+                .any(|(write, effect)| write.by != read.by && *effect < used && is_related(write))
+    };
+    let find = |(needs_table, needs_next)| {
+        Vec::from_iter((0..calls.len()).filter(|&at| is_outdated(at, needs_table, needs_next)))
+    };
+    [(true, true), (true, false), (false, true)]
+        .into_iter()
+        .map(find)
+        .find(|found| !found.is_empty())
+        .unwrap_or_default()
+}
+
+fn is_read(call: &StoreCall) -> bool {
+    call.effect == CallEffect::Read
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each call is its request, its effect and its table. An outdated read gets a `!`.
+    fn shown_of(held: usize, calls: &str) -> String {
+        let call = |text: &str| StoreCall {
+            by: if text.starts_with('A') { Racer::First } else { Racer::Second },
+            effect: match &text[1..2] {
+                "r" => CallEffect::Read,
+                "w" => CallEffect::Change,
+                _ if text.len() == 2 => CallEffect::Commit,
+                _ => CallEffect::Write,
+            },
+            statement: Some(text.to_owned()),
+            object: text[2..].to_owned(),
+        };
+        let schedule =
+            Schedule { call: Some(held), calls: calls.split(' ').map(call).collect(), ..Schedule::default() };
+        let word = |(call, reason): (&StoreCall, Reason)| {
+            call.statement.clone().unwrap() + if reason == Reason::OutdatedRead { "!" } else { "" }
+        };
+        Vec::from_iter(shown(&schedule).into_iter().map(word)).join(" ")
+    }
+
+    #[test]
+    fn the_last_read_of_what_the_other_has_changed_is_outdated() {
+        assert_eq!(shown_of(3, "Aru Arx Arx Bru Brx Bwx Bwx Bc Awx Ac"), "Arx! Brx Bwx Bc Awx Ac");
+    }
+
+    #[test]
+    fn a_read_before_the_held_commit_is_outdated_too() {
+        assert_eq!(shown_of(2, "Arx Awx Brx Bwx Ac Bc"), "Arx Awx Brx! Bwx Ac Bc");
+    }
+
+    #[test]
+    fn a_read_of_a_view_names_no_table_that_is_written() {
+        assert_eq!(shown_of(2, "Aru Arv Brv Bcx Acx"), "Arv! Bcx Acx");
+    }
+
+    #[test]
+    fn a_lock_in_another_store_neither_outdates_a_read_nor_is_shown_for_each_poll() {
+        assert_eq!(
+            shown_of(3, "Acl Arx Awx Bcl Bcl Bcl Brx Bwx Ac Bc Acl"),
+            "Acl Arx Awx Bcl Brx! Bwx Ac Bc Acl"
+        );
+    }
+
+    #[test]
+    fn at_most_ten_statements_are_shown() {
+        let many = format!("Arx {}Acx", "Bcx Bcy ".repeat(10));
+        assert_eq!(shown_of(1, &many), format!("Arx! {}Acx", "Bcx Bcy ".repeat(4)));
+    }
+}

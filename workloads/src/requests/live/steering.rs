@@ -1,0 +1,86 @@
+//! Chooses the steered races: each request is held before its first change, then before each commit, and then before its
+//! other calls while time remains.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use super::jobs::Batch;
+use super::timing::Aim;
+use crate::requests::judge::evidence::Placement;
+use crate::requests::judge::pairs::is_contested;
+use crate::requests::judge::schedules::{Rank, Schedules, without_later_writes};
+use crate::requests::judge::spec::Specification;
+use crate::requests::trial::{Hold, Purpose, RequestStep, Sequence, Trials};
+
+/// No likely schedule begins after the first of these times, and no other one after the second.
+const LIKELY_TIME: Duration = Duration::from_secs(120);
+const OTHERS_TIME: Duration = Duration::from_secs(15);
+/// The time is looked at after so many races.
+const BATCH_MAX: usize = 8;
+/// A schedule that misses its call is played so often.
+const ATTEMPTS: usize = 2;
+
+pub(super) struct Steering {
+    pub(super) begun: Instant,
+    attempts: BTreeMap<(Sequence, Hold), usize>,
+    /// How many more keys it may use.
+    keys: usize,
+}
+
+impl Steering {
+    pub(super) fn new(keys: usize) -> Self {
+        Steering { begun: Instant::now(), attempts: BTreeMap::new(), keys }
+    }
+
+    /// `None` when all schedules are tried, or the time is up.
+    pub(super) fn next(
+        &mut self,
+        spec: &Specification<'_>,
+        trials: &Trials,
+        scenarios: &[Sequence],
+    ) -> Option<Batch> {
+        let schedules = Schedules::of(spec, trials);
+        let mut open = Vec::new();
+        for (race, first) in races(spec, scenarios) {
+            let holds =
+                schedules.holds(race, first).into_iter().filter(|(_, hold)| !schedules.is_tried(race, *hold));
+            open.extend(holds.map(|(rank, hold)| (rank, (race.clone(), hold))));
+        }
+        open.retain(|(_, schedule)| self.attempts.get(schedule).is_none_or(|count| *count < ATTEMPTS));
+        let rank = open.iter().map(|(rank, _)| *rank).min()?;
+        if self.keys == 0
+            || self.begun.elapsed() >= if rank == Rank::Other { OTHERS_TIME } else { LIKELY_TIME }
+        {
+            return None;
+        }
+        let mut batch: Vec<(Sequence, Hold)> = Vec::new();
+        for (_, (race, hold)) in open.into_iter().filter(|(own, _)| *own == rank) {
+            // The calls that a request makes alone do not depend on the other one.
+            let is_alike = |(other, it): &(Sequence, Hold)| other.lead == race.lead && *it == hold;
+            if batch.len() < BATCH_MAX.min(self.keys)
+                && !(rank == Rank::Recording && batch.iter().any(is_alike))
+            {
+                *self.attempts.entry((race.clone(), hold)).or_default() += 1;
+                batch.push((race, hold));
+            }
+        }
+        self.keys -= batch.len();
+        let aim = |hold| Aim::Repeat(Placement { hold: Some(hold), ..Placement::default() });
+        Some(Batch::LoneRaces(Box::new(
+            batch.into_iter().map(move |(race, hold)| (Purpose::Load, race, aim(hold))),
+        )))
+    }
+}
+
+/// Each race in which both requests have an effect, or one is sent twice, with each request that can be held in it.
+fn races<'s>(spec: &Specification<'_>, scenarios: &'s [Sequence]) -> Vec<(&'s Sequence, RequestStep)> {
+    let mut races = BTreeMap::new();
+    for race in scenarios.iter().filter(|it| it.racing() == 2) {
+        if is_contested(spec, race) || race.writes[0] == race.writes[1] {
+            for &first in &race.writes[..2] {
+                races.entry((without_later_writes(race), first.request)).or_insert((race, first));
+            }
+        }
+    }
+    races.into_values().collect()
+}
