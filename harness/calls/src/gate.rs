@@ -1,7 +1,7 @@
 //! Holds one request before a call to its store, while another one passes.
 //!
-//! Only one request runs at a time, so it owns every call but those that also come while nothing runs. A hold is only a
-//! slow network, so a wrong guess loses a schedule, and accuses nobody.
+//! Only one request runs at a time, so it owns every call but those that also come while nothing runs and lack its key.
+//! A hold is only a slow network, so a wrong guess loses a schedule, and accuses nobody.
 
 #[cfg(test)]
 mod tests;
@@ -38,6 +38,8 @@ struct State {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
+    /// The first runs, and has not reached its call.
+    Armed,
     /// Only this one runs.
     Running(Racer),
     /// The first has reached its call, and its further calls are held too.
@@ -47,7 +49,8 @@ enum Phase {
 }
 
 struct SteeredRace {
-    /// The number of the first one's calls before it is held.
+    key: String,
+    /// The number of the first one's calls before it is held; `None`: those before its first change.
     hold_at: Option<usize>,
     phase: Phase,
     passed: Vec<StoreCall>,
@@ -74,11 +77,12 @@ impl Gate {
         lock(&self.0).is_listening = is_idle;
     }
 
-    /// Begins a race, whose first request is held after so many calls.
-    pub fn arm(&self, hold_at: Option<usize>) {
+    /// Begins a race on this key. Its first request is held after so many calls, or else before its first change.
+    pub fn arm(&self, key: &str, hold_at: Option<usize>) {
         lock(&self.0).race = Some(SteeredRace {
+            key: key.to_owned(),
             hold_at,
-            phase: Phase::Running(Racer::First),
+            phase: Phase::Armed,
             passed: Vec::new(),
             held: Vec::new(),
             owners: BTreeMap::new(),
@@ -96,7 +100,6 @@ impl Gate {
     /// The calls from now on are those of the second request.
     pub fn admit_second(&self) {
         if let Some(race) = &mut lock(&self.0).race {
-            race.hold_at = None;
             race.phase = Phase::Running(Racer::Second);
             race.progressed = Instant::now();
         }
@@ -129,10 +132,12 @@ impl Gate {
         lock(&self.0).race.take().map(|race| race.passed).unwrap_or_default()
     }
 
-    fn on_call(&self, connection: u64, label: Label) -> Handling {
+    fn on_call(&self, connection: u64, label: Label, bytes: &[u8]) -> Handling {
         let State { background, is_listening, race, .. } = &mut *lock(&self.0);
         match race {
-            Some(race) if !background.contains(&label.shape) => return race.on_call(connection, label),
+            Some(race) if !background.contains(&label.shape) || race.is_named_in(bytes) => {
+                return race.on_call(connection, label);
+            }
             None if *is_listening => _ = background.insert(label.shape),
             _ => {}
         }
@@ -147,19 +152,22 @@ impl Gate {
 }
 
 impl SteeredRace {
+    fn is_named_in(&self, bytes: &[u8]) -> bool {
+        memchr::memmem::find(bytes, self.key.as_bytes()).is_some()
+    }
+
     fn on_call(&mut self, connection: u64, label: Label) -> Handling {
-        if self.hold_at.take_if(|at| *at == self.passed.len()).is_some() {
-            self.phase = Phase::Holding;
-        }
         let by = match self.phase {
             Phase::Running(racer) => racer,
-            Phase::Holding => Racer::First,
+            Phase::Armed | Phase::Holding => Racer::First,
             Phase::Free => self.owners.get(&connection).copied().unwrap_or(Racer::Second),
         };
         self.owners.insert(connection, by);
         let shape = label.shape;
         let call = store_call(by, label);
-        if self.phase == Phase::Holding {
+        let is_due = self.hold_at.map_or(call.effect.writes(), |at| at == self.passed.len());
+        if self.phase == Phase::Holding || (self.phase == Phase::Armed && is_due) {
+            self.phase = Phase::Holding;
             self.held.push((shape, call));
             return Handling::Hold;
         }
@@ -176,8 +184,12 @@ impl SteeredRace {
     }
 }
 
-fn store_call(by: Racer, Label { text, statement, object, access, is_commit, .. }: Label) -> StoreCall {
+fn store_call(
+    by: Racer,
+    Label { text, statement, object, access, is_commit, locks, .. }: Label,
+) -> StoreCall {
     let effect = match access {
+        _ if locks && access != Access::Write && !is_commit => CallEffect::Lock,
         Access::Delivery | Access::Read => CallEffect::Read,
         Access::Uncommitted => CallEffect::Change,
         _ if is_commit => CallEffect::Commit,
@@ -202,7 +214,7 @@ impl StreamTap for GatedConnection {
     fn sent(&mut self, by: Party, bytes: &[u8]) -> Handling {
         if by == Party::Caller {
             let label = self.decoder.caller_sent(bytes, false);
-            return label.map_or(Handling::Pass, |label| self.gate.on_call(self.id, label));
+            return label.map_or(Handling::Pass, |label| self.gate.on_call(self.id, label, bytes));
         }
         if self.decoder.callee_sent(bytes).is_some() {
             self.gate.on_answer(self.id);

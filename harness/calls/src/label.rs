@@ -26,6 +26,7 @@ impl Access {
 
 /// What a call asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Label {
     /// The request without its values: `INSERT orders`.
     pub text: String,
@@ -45,6 +46,8 @@ pub struct Label {
     pub is_blocking_pop: bool,
     /// Whether it commits a transaction.
     pub is_commit: bool,
+    /// Whether it is a query that takes a lock.
+    pub locks: bool,
 }
 
 impl Label {
@@ -60,6 +63,7 @@ impl Label {
             is_write_presumed: false,
             is_blocking_pop: false,
             is_commit: false,
+            locks: false,
         }
     }
 

@@ -40,7 +40,7 @@ pub enum RaceOffset {
     Time(Duration),
     /// The second is sent when the first is held at a call to its store, or has ended. Nothing else may run meanwhile.
     AtCall {
-        /// The number of the first one's calls before it; `None`: the calls are only recorded.
+        /// The number of the first one's calls before it; `None`: it is the first that changes anything.
         call: Option<usize>,
         /// How long the second takes alone.
         usual: Duration,
@@ -52,12 +52,19 @@ pub enum RaceOffset {
 pub struct Schedule {
     /// The key of its operations.
     pub key: String,
-    /// The call at which the first was to be held.
+    /// The call at which the first was to be held, as in its offset.
     pub call: Option<usize>,
     /// For how long it was; `None` if it has missed that call, or has not waited for it.
     pub held_ms: Option<u64>,
     /// The calls of both, in the order in which they went to the store.
     pub calls: Vec<StoreCall>,
+}
+
+impl Schedule {
+    /// The positions of the first one's calls.
+    pub fn calls_of_first(&self) -> impl Iterator<Item = usize> {
+        (0..self.calls.len()).filter(|&at| self.calls[at].by == Racer::First)
+    }
 }
 
 /// A call of a server to its store, without its values.
@@ -89,6 +96,8 @@ pub enum Racer {
 pub enum CallEffect {
     /// It changes nothing.
     Read,
+    /// It changes nothing, but takes a lock.
+    Lock,
     /// It writes within a transaction.
     Change,
     /// It makes the changes of its transaction take effect.
@@ -102,5 +111,12 @@ impl Race {
     pub fn new(rng: &mut Rng, first: Op, second: Option<Op>) -> Self {
         let offset = if rng.chance(0.5) { 0.0 } else { rng.below(100) as f64 / 100.0 };
         Race { first, second, same_node: rng.chance(0.5), offset: RaceOffset::Share(offset) }
+    }
+}
+
+impl CallEffect {
+    /// Whether the call may change data.
+    pub fn writes(self) -> bool {
+        !matches!(self, CallEffect::Read | CallEffect::Lock)
     }
 }

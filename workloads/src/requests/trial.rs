@@ -81,7 +81,7 @@ impl Sequence {
 pub(super) struct Hold {
     /// The request that is sent first.
     pub(super) first: RequestStep,
-    /// The number of its calls to the store before it is held; `None`: they are only recorded.
+    /// The number of its calls to the store before it is held; `None`: those before its first change.
     pub(super) call: Option<usize>,
 }
 

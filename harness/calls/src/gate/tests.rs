@@ -20,7 +20,7 @@ fn the_first_request_is_held_at_its_call_while_the_second_passes() {
     gate.listen(true);
     assert_eq!(send(&mut worker, "INCR ticks"), Handling::Pass);
     gate.listen(false);
-    gate.arm(Some(1));
+    gate.arm("k1", None);
     assert_eq!([send(&mut worker, "INCR ticks"), send(&mut first, "GET coins:1")], [Handling::Pass; 2]);
     assert!(!gate.is_holding());
     assert_eq!(send(&mut first, "SET coins:1 5"), Handling::Hold);
@@ -42,7 +42,7 @@ fn a_call_that_the_request_has_not_waited_for_is_not_held_again() {
     let gate = Gate::default();
     let mut connection = gate.connection();
     for expected in [Handling::Hold, Handling::Pass] {
-        gate.arm(Some(0));
+        gate.arm("k1", Some(0));
         assert_eq!(send(&mut connection, "INCR ticks"), expected);
         gate.disown();
         gate.finish();
@@ -50,11 +50,23 @@ fn a_call_that_the_request_has_not_waited_for_is_not_held_again() {
 }
 
 #[test]
+fn a_call_with_the_key_belongs_to_the_request_although_a_worker_makes_such_calls() {
+    let gate = Gate::default();
+    let mut connection = gate.connection();
+    gate.listen(true);
+    send(&mut connection, "SET session:w7 1");
+    gate.listen(false);
+    gate.arm("k1", None);
+    assert_eq!(send(&mut connection, "SET session:w7 1"), Handling::Pass);
+    assert_eq!(send(&mut connection, "SET session:k1 1"), Handling::Hold);
+}
+
+#[test]
 fn an_unknown_protocol_is_held_at_its_turns() {
     let gate = Gate::default();
     let mut connection = gate.connection();
     connection.sent(Party::Callee, b"a greeting of the server");
-    gate.arm(Some(1));
+    gate.arm("k1", Some(1));
     assert_eq!([send(&mut connection, "one"), send(&mut connection, "turn")], [Handling::Pass; 2]);
     connection.sent(Party::Callee, b"an answer");
     assert_eq!(send(&mut connection, "another"), Handling::Hold);

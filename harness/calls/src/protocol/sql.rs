@@ -80,6 +80,11 @@ fn worded_statement(tokens: &[String]) -> Option<Statement> {
     let mut statement = statement(&Vec::from_iter(alike))?;
     if let Statement::Query { label, .. } = &mut statement {
         label.statement = wording::in_words(tokens);
+        let locks_rows =
+            |pair: &[String]| pair[0] == "for" && matches!(&*pair[1], "update" | "share" | "no" | "key");
+        let is_advisory = |token: &String| token.starts_with("pg_") && token.contains("advisory");
+        label.locks =
+            tokens[0] == "select" && (tokens.windows(2).any(locks_rows) || tokens.iter().any(is_advisory));
     }
     Some(statement)
 }

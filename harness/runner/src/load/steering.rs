@@ -60,7 +60,7 @@ impl Steering {
     }
 
     /// Prepares a race, before its first write is sent.
-    pub(super) async fn arm(&self, call: Option<usize>) {
+    pub(super) async fn arm(&self, key: &str, call: Option<usize>) {
         let listen = || async {
             sleep(SETTLING).await;
             self.gate.listen(true);
@@ -68,7 +68,7 @@ impl Steering {
             self.gate.listen(false);
         };
         self.has_listened.get_or_init(listen).await;
-        self.gate.arm(call);
+        self.gate.arm(key, call);
     }
 
     /// Runs beside the first write, whose end `first` shows, and returns when both have ended. The schedule lacks its key

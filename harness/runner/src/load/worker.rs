@@ -282,7 +282,8 @@ impl<'a> Worker<'a> {
             rival.finish().await;
             return Ok(());
         };
-        steering.arm(call).await;
+        let key = race.first.key.as_ref().map(ToString::to_string).unwrap_or_default();
+        steering.arm(&key, call).await;
         let (end, ended) = watch::channel(None);
         let first = async {
             let kind = self.invoke(&race.first).await.map(|ended| ended.kind);
@@ -291,7 +292,6 @@ impl<'a> Worker<'a> {
         };
         let (sent, schedule) = tokio::join!(first, steering.play(ended, rival, usual));
         sent?;
-        let key = race.first.key.as_ref().map(ToString::to_string).unwrap_or_default();
         let event = RunEvent::Steered(Schedule { key, call, ..schedule }).at(clients.journal.now());
         self.source.observe(&event);
         Ok(clients.journal.record(event).await?)

@@ -15,6 +15,7 @@ pub(super) const NO_STATEMENTS: &str = "Ordeal reads the statements of PostgreSQ
 enum Reason {
     OutdatedRead,
     Held,
+    Lock,
     /// It is the first change of its table by its request, or a commit.
     Write,
     /// It is its request's last read of a table before a write of that table.
@@ -23,16 +24,15 @@ enum Reason {
 
 /// None unless a request of this key was held.
 pub(super) fn lines(file: &RequestFile, trial: &Trial) -> Vec<String> {
-    let Some(schedule @ Schedule { held_ms: Some(held_ms), call: Some(call), .. }) = &trial.schedule else {
+    let Some(schedule @ Schedule { held_ms: Some(held_ms), .. }) = &trial.schedule else {
         return Vec::new();
     };
     let mut racing = Vec::from_iter(&trial.writes);
     racing.sort_by_key(|it| it.began_ns);
     let name = |at: usize| racing.get(at).map_or("", |it| &*file.requests[it.step.request].name);
     let mut lines = vec![format!(
-        "A is `{}`, which was held for {held_ms} ms before its call {} to the store. B is `{}`, which was sent meanwhile.",
+        "A is `{}`, which was held for {held_ms} ms before a call to the store. B is `{}`, which was sent meanwhile.",
         name(0),
-        call + 1,
         name(1)
     )];
     if has_turns(trial) {
@@ -44,16 +44,19 @@ pub(super) fn lines(file: &RequestFile, trial: &Trial) -> Vec<String> {
         let mark = match reason {
             Reason::OutdatedRead => "  ← outdated when it is used",
             Reason::Held => "  ← held until here",
-            Reason::Write | Reason::Read => "",
+            Reason::Lock | Reason::Write | Reason::Read => "",
         };
         lines.push(format!("{racer}: {statement}{mark}"));
     }
     lines
 }
 
-fn shown(Schedule { call: held, calls, .. }: &Schedule) -> Vec<(&StoreCall, Reason)> {
-    let of_first = (0..calls.len()).filter(|&at| calls[at].by == Racer::First);
-    let held = held.and_then(|number| of_first.clone().nth(number));
+fn shown(schedule: &Schedule) -> Vec<(&StoreCall, Reason)> {
+    let calls = &schedule.calls;
+    let held = match schedule.call {
+        Some(number) => schedule.calls_of_first().nth(number),
+        None => schedule.calls_of_first().find(|&at| !is_read(&calls[at])),
+    };
     let outdated = outdated_reads(calls);
     let reason = |at: usize| {
         let StoreCall { by, effect, object, .. } = &calls[at];
@@ -62,9 +65,12 @@ fn shown(Schedule { call: held, calls, .. }: &Schedule) -> Vec<(&StoreCall, Reas
             _ if outdated.contains(&at) => Some(Reason::OutdatedRead),
             _ if Some(at) == held => Some(Reason::Held),
             // Of a poll, only the last attempt is shown.
-            CallEffect::Write if calls[at + 1..].iter().find(|next| next.by == *by) == Some(&calls[at]) => {
+            CallEffect::Write | CallEffect::Lock
+                if calls[at + 1..].iter().find(|next| next.by == *by) == Some(&calls[at]) =>
+            {
                 None
             }
+            CallEffect::Lock => Some(Reason::Lock),
             CallEffect::Commit | CallEffect::Write => Some(Reason::Write),
             CallEffect::Change => calls[..at].iter().filter(is_like).all(is_read).then_some(Reason::Write),
             CallEffect::Read => calls[at + 1..]
@@ -92,7 +98,7 @@ pub(super) fn has_outdated_read(trial: &Trial) -> bool {
 /// something else, and a view names no table that is written.
 fn outdated_reads(calls: &[StoreCall]) -> Vec<usize> {
     let effect_of = |write: usize| match calls[write].effect {
-        CallEffect::Read => None,
+        CallEffect::Read | CallEffect::Lock => None,
         CallEffect::Change => (write..calls.len())
             .find(|&at| calls[at].by == calls[write].by && calls[at].effect == CallEffect::Commit),
         CallEffect::Commit | CallEffect::Write => Some(write),
@@ -121,7 +127,7 @@ fn outdated_reads(calls: &[StoreCall]) -> Vec<usize> {
 }
 
 fn is_read(call: &StoreCall) -> bool {
-    call.effect == CallEffect::Read
+    !call.effect.writes()
 }
 
 #[cfg(test)]
@@ -134,6 +140,7 @@ mod tests {
             by: if text.starts_with('A') { Racer::First } else { Racer::Second },
             effect: match &text[1..2] {
                 "r" => CallEffect::Read,
+                "l" => CallEffect::Lock,
                 "w" => CallEffect::Change,
                 _ if text.len() == 2 => CallEffect::Commit,
                 _ => CallEffect::Write,
@@ -170,6 +177,11 @@ mod tests {
             shown_of(3, "Acl Arx Awx Bcl Bcl Bcl Brx Bwx Ac Bc Acl"),
             "Acl Arx Awx Bcl Brx! Bwx Ac Bc Acl"
         );
+    }
+
+    #[test]
+    fn a_lock_is_shown_although_its_table_is_not_written() {
+        assert_eq!(shown_of(2, "Alt Arx Awx Blt Ac Brx Bwx Bc"), "Alt Arx Awx Blt Ac Brx Bwx Bc");
     }
 
     #[test]

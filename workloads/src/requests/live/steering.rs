@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::jobs::Batch;
 use super::timing::Aim;
+use crate::requests::file::Kind;
 use crate::requests::judge::evidence::Placement;
 use crate::requests::judge::pairs::is_contested;
 use crate::requests::judge::schedules::{Rank, Schedules, without_later_writes};
@@ -53,16 +54,10 @@ impl Steering {
         {
             return None;
         }
-        let mut batch: Vec<(Sequence, Hold)> = Vec::new();
-        for (_, (race, hold)) in open.into_iter().filter(|(own, _)| *own == rank) {
-            // The calls that a request makes alone do not depend on the other one.
-            let is_alike = |(other, it): &(Sequence, Hold)| other.lead == race.lead && *it == hold;
-            if batch.len() < BATCH_MAX.min(self.keys)
-                && !(rank == Rank::Recording && batch.iter().any(is_alike))
-            {
-                *self.attempts.entry((race.clone(), hold)).or_default() += 1;
-                batch.push((race, hold));
-            }
+        let of_rank = open.into_iter().filter(|(own, _)| *own == rank).map(|(_, schedule)| schedule);
+        let batch = Vec::from_iter(of_rank.take(BATCH_MAX.min(self.keys)));
+        for schedule in &batch {
+            *self.attempts.entry(schedule.clone()).or_default() += 1;
         }
         self.keys -= batch.len();
         let aim = |hold| Aim::Repeat(Placement { hold: Some(hold), ..Placement::default() });
@@ -82,5 +77,13 @@ fn races<'s>(spec: &Specification<'_>, scenarios: &'s [Sequence]) -> Vec<(&'s Se
             }
         }
     }
-    races.into_values().collect()
+    // If the time does not suffice, each pair has at least raced in one state.
+    let mut states = BTreeMap::<_, usize>::new();
+    let mut races = Vec::from_iter(races.into_values());
+    races.sort_by_cached_key(|(race, first)| {
+        let count = states.entry((race.pair(), first.request)).or_default();
+        *count += 1;
+        (*count, race.pair().iter().any(|&request| spec.file.requests[request].kind == Kind::Read))
+    });
+    races
 }

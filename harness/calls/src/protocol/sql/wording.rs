@@ -33,7 +33,8 @@ pub(super) fn in_words(tokens: &[String]) -> String {
         }
         last = token;
     }
-    let mut chars = Vec::from_iter(text.chars().filter(|it| !it.is_control()));
+    let mut chars =
+        Vec::from_iter(text.replace("VALUES (?)", "VALUES (…)").chars().filter(|it| !it.is_control()));
     if chars.len() > HEAD_CHARS + TAIL_CHARS {
         chars.splice(HEAD_CHARS..chars.len() - TAIL_CHARS, ['…']);
     }
