@@ -10,7 +10,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
 use ordeal_core::{
     Anomaly, EarlyAnomaly, Event, EventKind, Finding, Key, Operation, Phase, Phases, Remark, Verdict,
 };
@@ -293,10 +293,14 @@ impl Convergence {
         let mut anomalies = Vec::new();
         let mut changing = Vec::new();
         let mut written = 0;
+        let mut unsettled = Excuse::new(Ground::Undecidable("It may have changed during the final reads"));
         for ((key, f), answers) in &gathered.answers {
             let of = || of_key(key.as_ref());
             if gathered.changed.contains(key) {
                 skipped += 1;
+                if !matches!(self.agreement(key, answers, gathered), Agreement::Reached) {
+                    unsettled.note(|| format!("{}the nodes differ on `{f}`", of()));
+                }
                 continue;
             }
             if answers.len() < 2 {
@@ -361,7 +365,7 @@ impl Convergence {
         if divergent > REPORTED {
             finding = finding.with_counts([("divergence", divergent)]);
         }
-        Finding { anomalies, ..finding }
+        Finding { anomalies, ..finding }.excusing(&RULES, &AGREE, &unsettled)
     }
 }
 

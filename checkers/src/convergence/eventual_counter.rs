@@ -14,7 +14,7 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_core::rules::{Cause, CheckerRules, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
 use ordeal_core::{Anomaly, EventKind, Finding, Key, Operation, Verdict, sorting};
 use serde_json::{Value, json};
 
@@ -152,6 +152,7 @@ impl Streaming for EventualCounter {
         let mut reported = Reported::default();
         let has_phases = work.phases.lasted().next().is_some();
         let mut undecided = None;
+        let mut lagging = Excuse::new(Ground::Undecidable("A later read failed, so it may only have lagged"));
         for (key, mut counter) in work.kept.sorted() {
             if counter.adds.is_empty() && counter.reads.is_empty() {
                 continue;
@@ -159,7 +160,7 @@ impl Streaming for EventualCounter {
             adds += counter.adds.len();
             let sums = Additions::of(std::mem::take(&mut counter.adds), self.initial.into());
             if !has_phases {
-                counter.mark_last(&sums);
+                counter.mark_last(&sums, &mut lagging);
             }
             let finals = counter.reads.iter().filter(|read| read.last).count();
             last += finals;
@@ -205,19 +206,20 @@ impl Streaming for EventualCounter {
         if let (Verdict::Invalid, Some(why)) = (verdict, undecided) {
             finding.incomplete = Some(why);
         }
-        reported.add_to(finding)
+        reported.add_to(finding).excusing(&RULES, &CONVERGES, &lagging)
     }
 }
 
 impl Counter {
     /// Finds the final reads of a history without phases.
-    fn mark_last(&mut self, sums: &Additions) {
+    fn mark_last(&mut self, sums: &Additions, lagging: &mut Excuse) {
         let newest = self.reads.iter().map(|read| read.op.call).max().unwrap_or(0);
         let last_added = sums.begun.last().map_or(0, |(call, ..)| *call);
         for read in &mut self.reads {
             read.last = read.op.ret > newest && read.op.call >= last_added;
-            if read.last && read.op.ret < self.last_asked {
-                read.last = sums.wrong(read).is_none();
+            if read.last && read.op.ret < self.last_asked && sums.wrong(read).is_some() {
+                read.last = false;
+                lagging.note(|| format!("one of the last reads returned {}", read.value));
             }
         }
     }

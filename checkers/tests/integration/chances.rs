@@ -130,6 +130,18 @@ fn checkers_of_objects_count_what_could_break_each_rule() {
 }
 
 #[test]
+fn a_wrong_last_read_that_may_only_have_lagged_is_named_and_holds_no_rule() {
+    for (name, text, part) in [
+        ("eventual-counter", "add 1 1; read null 1 & 2:read null 0; read null fail", "returned 0"),
+        ("convergence", "add 1 1; final; read null [1]; 2:add 2 2; 2:read null [1,2]", "the nodes differ"),
+    ] {
+        let finding = (judge_named(name).unwrap().judge)(&Options::default()).unwrap().check(&history(text));
+        assert!(finding.remarks.contains_key(&ordeal_core::Remark::ExcusedRule), "{finding:#?}");
+        assert!(format!("{finding:?}").contains(part), "{finding:#?}");
+    }
+}
+
+#[test]
 fn checkers_of_sets_count_what_the_last_read_could_show() {
     #[rustfmt::skip]
     let cases = [

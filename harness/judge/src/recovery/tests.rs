@@ -138,6 +138,16 @@ impl Run {
 }
 
 #[test]
+fn if_all_nodes_but_one_refuse_after_the_healing_the_verdict_names_the_promise_of_a_primary() {
+    let is_named = |error| {
+        let run = Run::new().op(11, "n2", "read", Some(error)).op(12, "n1", "read", None).failing(error);
+        run.judge().summary.contains("answers=primary")
+    };
+    assert!(is_named("no leader") && !is_named("not sent: Connection refused"));
+    assert!(!Run::new().failing("no leader").judge().summary.contains("answers=primary"));
+}
+
+#[test]
 fn the_readme_has_the_reasons() {
     let text = String::new;
     let all = [

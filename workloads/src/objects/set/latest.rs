@@ -108,7 +108,16 @@ fn check(history: &History, operations: &[Operation<'_>], promised: SetReads) ->
     let mut latest = Excuse::new(LATEST);
     for element in &elements {
         let (add, key) = (element.add, element.add.key());
-        let (Some(acknowledged_ns), Some(&read)) = (element.acknowledged_ns(), finals.get(&key)) else {
+        let Some(acknowledged_ns) = element.acknowledged_ns() else { continue };
+        let Some(&read) = finals.get(&key) else {
+            // Without any final read, the run has not ended.
+            if !finals.is_empty() {
+                report.excuse(
+                    &KEPT,
+                    format!("{} was never read back", with_input(add)),
+                    "No final read of its set succeeded",
+                );
+            }
             continue;
         };
         acknowledged += 1;
@@ -275,6 +284,17 @@ mod tests {
         assert_eq!(found(true, None, &[1, 2, 3, 4]), ["unexpected-element"]);
         let seen_after_crash = Line::new(150, "read", Value::Null, json!([1, 2])).on("s");
         assert_eq!(found(true, Some(seen_after_crash), &[1, 3]), ["lost-element"]);
+    }
+
+    #[test]
+    fn a_set_without_a_final_read_leaves_the_run_undecided() {
+        let add = |from, set| Line::new(from, "add", json!(1), json!(1)).on(set);
+        let lines = [add(0, "s"), add(10, "t"), Line::new(910, "read", Value::Null, json!([1])).on("s")];
+        let finding =
+            checked(&*super::checker(super::SetReads::Stale), &with_final_reads(&lines, Vec::new()));
+        assert!(
+            finding.verdict == ordeal_core::Verdict::Unknown && finding.summary.contains("never read back")
+        );
     }
 
     #[test]

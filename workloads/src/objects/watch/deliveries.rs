@@ -324,6 +324,8 @@ impl<'a> Entry<'a> {
                 continue;
             }
             let Some(Watch { op, .. }) = watches.iter().rfind(|watch| watch.from == revision) else {
+                let example = format!("{} had not reached revision {revision}", place_at(watches[0].op));
+                report.excuse(&CATCHES_UP, example, "No watch from that revision succeeded");
                 continue;
             };
             let message = format!(

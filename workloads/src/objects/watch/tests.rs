@@ -89,6 +89,12 @@ fn the_last_change_is_delivered_in_some_round_after_the_healing() {
     assert_eq!(verdict(json!([]), Vec::new()), VALID, "the run is still going on");
     let silent = json!([[10, 11, "watch", 5, [[5, 8]]], [FINAL_MS + 1, FINAL_MS + 2, "watch", 5, []]]);
     assert_eq!(after_three_changes(&silent, settled()).0, Verdict::Unknown, "the client may not wait");
+    let behind = json!([[FINAL_MS + 1, FINAL_MS + 2, "watch", 1, [[2, 7]]]]);
+    assert_eq!(
+        after_three_changes(&behind, settled()).0,
+        Verdict::Unknown,
+        "nobody has asked for the change"
+    );
 }
 
 #[test]
