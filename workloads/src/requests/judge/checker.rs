@@ -197,7 +197,17 @@ impl<'t> Report<'_, 't> {
         let Violation { flaw, proof, example, keys } = *violation;
         let case = &example.case;
         let mut lines = words::comparison(spec, example);
-        lines.extend(statements::lines(spec.file, case.trial));
+        let mut earlier = self
+            .conclusion
+            .violations
+            .iter()
+            .map(|it| &it.example.case)
+            .take_while(|it| it.trial.key != case.trial.key);
+        match earlier.find(|it| statements::are_alike(it.trial, case.trial)) {
+            Some(alike) => lines
+                .push(format!("The same statements raced as in {}.", words::pair(spec.file, alike.pair()))),
+            None => lines.extend(statements::lines(spec.file, case.trial)),
+        }
         lines.push(words::recurrence(spec, violation));
         let mut cited = Vec::from_iter(&case.trial.writes);
         match &example.symptom {

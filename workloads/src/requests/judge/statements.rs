@@ -22,6 +22,12 @@ enum Reason {
     Read,
 }
 
+/// Whether both keys show the same statements, so that they have one cause.
+pub(super) fn are_alike(one: &Trial, other: &Trial) -> bool {
+    let (Some(first), Some(second)) = (&one.schedule, &other.schedule) else { return false };
+    one.was_held() && other.was_held() && !has_turns(one) && shown(first) == shown(second)
+}
+
 /// None unless a request of this key was held.
 pub(super) fn lines(file: &RequestFile, trial: &Trial) -> Vec<String> {
     let Some(schedule @ Schedule { held_ms: Some(held_ms), .. }) = &trial.schedule else {
@@ -94,7 +100,7 @@ pub(super) fn has_outdated_read(trial: &Trial) -> bool {
 
 /// The reads after which a write of the other request takes effect, before one of the reader does.
 ///
-/// The best evidence is a request's last read of the table that is written, before its next write. But it may first write
+/// The best evidence is a request's last read of the table that is written, if its own next write follows. But it may first write
 /// something else, and a view names no table that is written.
 fn outdated_reads(calls: &[StoreCall]) -> Vec<usize> {
     let effect_of = |write: usize| match calls[write].effect {
@@ -110,11 +116,12 @@ fn outdated_reads(calls: &[StoreCall]) -> Vec<usize> {
         let later = writes.iter().filter(|(_, effect)| *effect > at);
         let own = later.clone().filter(|(write, _)| write.by == read.by).map(|(_, effect)| *effect);
         let Some(used) = (if needs_next { own.min() } else { own.max() }) else { return false };
-        is_read(read)
-            && !calls[at + 1..used].iter().any(|it| it.by == read.by && is_read(it) && is_related(it))
-            && later
-                .into_iter()
-                .any(|(write, effect)| write.by != read.by && *effect < used && is_related(write))
+        let is_last_before = |end: usize| {
+            !calls[at + 1..end].iter().any(|it| it.by == read.by && is_read(it) && is_related(it))
+        };
+        let mut others =
+            later.filter(|(write, effect)| write.by != read.by && *effect < used && is_related(write));
+        is_read(read) && others.any(|(_, effect)| is_last_before(if needs_table { *effect } else { used }))
     };
     let find = |(needs_table, needs_next)| {
         Vec::from_iter((0..calls.len()).filter(|&at| is_outdated(at, needs_table, needs_next)))
@@ -159,6 +166,7 @@ mod tests {
     #[test]
     fn the_last_read_of_what_the_other_has_changed_is_outdated() {
         assert_eq!(shown_of(3, "Aru Arx Arx Bru Brx Bwx Bwx Bc Awx Ac"), "Arx! Brx Bwx Bc Awx Ac");
+        assert_eq!(shown_of(1, "Arx Bwx Bc Awy Arx Ac"), "Arx! Bwx Bc Awy Ac");
     }
 
     #[test]
