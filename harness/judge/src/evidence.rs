@@ -10,8 +10,9 @@ mod tests;
 
 use std::path::Path;
 
-use ordeal_core::{Event, Judgement};
+use ordeal_core::{Event, History, Judgement, Key};
 use ordeal_formats::ReadOptions;
+use ordeal_os::secrets;
 use ordeal_report::{Request, list_operations};
 use ordeal_workloads::{find_pattern, http_exchange};
 use serde_json::Value;
@@ -28,6 +29,19 @@ pub fn request(workload: &str, invoke: &Event, output: Option<&Value>) -> Option
         body: exchange.body,
         response: exchange.response,
     })
+}
+
+/// Takes the secrets out of the keys and values that a verdict or a report may quote. The stored history keeps them.
+pub fn mask_operations(history: &mut History) {
+    if !secrets::any() {
+        return;
+    }
+    for event in history.events.iter_mut().filter(|event| event.process.client().is_some()) {
+        secrets::mask_value(&mut event.value);
+        if let Some(Key::Text(key)) = &mut event.key {
+            *key = secrets::mask(key);
+        }
+    }
 }
 
 /// Restates the violations of a use case in the terms of its contract, adds the commands that send their requests
@@ -48,7 +62,8 @@ pub fn add_evidence(
         curl::note(workload, judgement, &file.history);
     }
     if drawn {
-        let part = listing::part(path, options, judgement, file);
+        let mut part = listing::part(path, options, judgement, file);
+        mask_operations(&mut part);
         list_operations(&mut file.operations, &part, judgement, &terms);
     }
 }

@@ -50,7 +50,7 @@ pub use checking::check_all;
 pub use coverage::note_untried;
 pub use crash_test::{CRASH, has_excused_exit, timeless_violation};
 pub use early::{Found, SkipFinalReads, stop_at_violation, violations_so_far};
-pub use evidence::{add_evidence, request};
+pub use evidence::{add_evidence, mask_operations, request};
 pub use findings::COMPLETE;
 pub use follow::Following;
 pub use history::{HistoryJudged, OPTIONS, add_cited, judge_history};

@@ -334,6 +334,11 @@ pub fn mask_json(value: &mut Value) {
     mask_within(value, OWN_WORDS);
 }
 
+/// Masks every text in a value of a client.
+pub fn mask_value(value: &mut Value) {
+    mask_within(value, "");
+}
+
 fn mask_within(value: &mut Value, spared: &str) {
     match value {
         Value::String(text) => *text = mask(text),

@@ -91,6 +91,7 @@ struct Run<'a> {
 impl<'a> Run<'a> {
     fn read(dir: &'a RunDir) -> anyhow::Result<Run<'a>> {
         let plan = resolve::read_plan(&dir.plan(), &events())?;
+        ordeal_planner::learn_secrets(&plan);
         let VerdictFile { mut judgement, totals, cut_off, .. } = saved::read_verdict(dir)?;
         let (totals, truncated) = match totals {
             Some(totals) => (totals, cut_off),

@@ -98,9 +98,16 @@ fn the_verdicts_of_shrink_and_check_mask_secrets_like_that_of_a_run() {
         env = { PASSWORD = "dummy-literal" }
         client = ["sed", "-u", 's/.*/{"type":"ok","value":"dummy-literal"}/']"#;
     let folder = Folder::with(&[("target.toml", manifest)]);
-    folder.call("run --target . --faults none --for 1s --rate 5 --out run").exits(1);
-    folder.call("shrink run --jobs 2 --out small").exits(0);
-    folder.call("check run").exits(1);
+    for (command, code) in [
+        ("run --target . --faults none --for 1s --rate 5 --out run", 1),
+        ("shrink run --jobs 2 --out small", 0),
+        ("check run", 1),
+        ("show run", 0),
+    ] {
+        let printed = folder.call(command).exits(code).to_string();
+        assert!(!printed.contains("dummy-"), "{printed}");
+        assert!(!folder.read("run/report.html").contains("dummy-"), "{command}");
+    }
     for run in ["run", "small"] {
         assert!(folder.read(&format!("{run}/history.jsonl")).contains("dummy-literal"));
         let verdict = folder.read(&format!("{run}/verdict.json"));

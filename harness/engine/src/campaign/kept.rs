@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 
 use ordeal_campaign::Symptom;
 use ordeal_core::{History, Judgement, Plan, Totals, VerdictFile};
-use ordeal_os::secrets::mask_json;
 use ordeal_report::{Judged, ListedRule, RuleList};
 use ordeal_runner::RunDir;
 
@@ -53,12 +52,7 @@ impl KeptRun {
             judgement: &judgement,
             logs: &[],
         };
-        let mut rule = RuleList::of(&judged).rules.into_iter().find(|rule| !rule.examples.is_empty())?;
-        // The examples quote requests from the history, so their secrets must be masked.
-        let mut masked = serde_json::to_value(&rule.examples).ok()?;
-        mask_json(&mut masked);
-        rule.examples = serde::Deserialize::deserialize(&masked).ok()?;
-        Some(rule)
+        RuleList::of(&judged).rules.into_iter().find(|rule| !rule.examples.is_empty())
     }
 }
 

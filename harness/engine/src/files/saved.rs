@@ -96,6 +96,7 @@ pub fn history_of_verdict(dir: &RunDir, plan: &Plan, judgement: &mut Judgement) 
         ordeal_report::note_faults(judgement, &history);
     }
     ordeal_judge::note_rules_of_run(judgement, &history, plan);
+    ordeal_judge::mask_operations(&mut history);
     history
 }
 

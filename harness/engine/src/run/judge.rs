@@ -30,13 +30,14 @@ pub fn judge_run(
     masked(file::or_usage(&path, judged)?)
 }
 
-/// Takes the secrets out of the findings, which quote the user's checks and models.
+/// Takes the secrets out of the findings, which quote the user's checks and models, and out of the cited operations.
 pub(super) fn masked(mut run: RunJudged) -> Result<RunJudged> {
     if secrets::any() {
         let mut judgement = serde_json::to_value(&run.judgement)?;
         secrets::mask_json(&mut judgement);
         run.judgement = serde::Deserialize::deserialize(&judgement)?;
     }
+    ordeal_judge::mask_operations(&mut run.file.history);
     Ok(run)
 }
 
