@@ -3,7 +3,7 @@
 //! Promise: strictly serializable, or the isolation level `level`. It is for systems without lists; with lists,
 //! `append` detects more anomalies.
 
-use ordeal_checkers::RwRegister;
+use ordeal_checkers::{Options, RwRegister};
 use ordeal_core::{Checker, EndState, Generator, Op, Plan, Workload};
 use serde_json::Value;
 
@@ -62,6 +62,9 @@ impl Workload for WriteRead {
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        transactions::checkers(plan, Box::new(RwRegister::new(transactions::level(plan))))
+        let level = transactions::level(plan);
+        // Otherwise, a value that nobody has written could pass for the initial one.
+        let options = Options { level, initial: Some(Value::Null), ..Options::default() };
+        transactions::checkers(plan, Box::new(RwRegister::new(level).with_options(&options)))
     }
 }

@@ -166,9 +166,11 @@ impl Analysis {
                     .with("cycles", found - direct);
                 Finding { anomalies, ..finding }
             }
-            LevelResult::Holds | LevelResult::Unclear(_) | LevelResult::GaveUp(_) => {
-                finding(Verdict::Valid, format!("{} ({what}){others}", level.name()))
-            }
+            LevelResult::Holds | LevelResult::Unclear(_) | LevelResult::GaveUp(_) => finding(
+                Verdict::Valid,
+                format!("{} ({what}){others}", level.name()),
+            )
+            .excusing(&RULES, &WRITE_ORDER, &self.contradictions()),
         };
         with_kept_levels(finding, &strongest, &chances)
     }

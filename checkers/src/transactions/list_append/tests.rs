@@ -246,4 +246,7 @@ fn many_reads_of_undone_appends_neither_hide_nor_cause_a_violation() {
         read(1, &[1]),
     ];
     assert_eq!(verdict(&undone), Verdict::Valid);
+    let unordered = [appends[1].clone(), read(1, &[1, 2]), read(1, &[2, 1])];
+    assert_eq!(verdict(&[&undone[..], &unordered].concat()), Verdict::Unknown);
+    assert_eq!(verdict(&[appends[0].clone(), read(1, &[1]), read(1, &[7])]), Verdict::Unknown);
 }

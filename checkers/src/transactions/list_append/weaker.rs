@@ -6,6 +6,8 @@
 
 use std::collections::HashSet;
 
+use ordeal_core::rules::{Excuse, Ground};
+
 use super::edges::last_writer;
 use super::lists::{NONE, OddRead, StepEffect};
 use super::{Analysis, REPORTED};
@@ -42,6 +44,29 @@ impl Analysis {
             Some(self.describe_cycle(&cycle))
         });
         LevelResult::Broken(parts.len(), described.collect())
+    }
+
+    /// The contradictory reads that may hide the order of appends, or show an element that nobody has appended. At
+    /// stronger levels, all such reads are violations.
+    pub(super) fn contradictions(&self) -> Excuse {
+        let mut excuse = Excuse::new(Ground::Undecidable("They may show an append that was undone"));
+        if self.lists.odd.is_empty() {
+            return excuse;
+        }
+        let mut appended = vec![Vec::new(); self.lists.keys.len()];
+        for step in &self.lists.steps {
+            if let StepEffect::Append(element) = step.what {
+                appended[step.key as usize].push(element);
+            }
+        }
+        for OddRead { key, rest, .. } in &self.lists.odd {
+            if *rest != appended[*key as usize] || rest.len() > 1 {
+                excuse.note(|| {
+                    format!("reads of key {} contradict one another", self.lists.keys[*key as usize].key)
+                });
+            }
+        }
+        excuse
     }
 
     /// Passes pairs of transactions that appended adjacent elements of a key to `visit`, with the place of the second

@@ -38,7 +38,8 @@ const ONLY_GRANTED: Rule = Rule {
 pub(crate) const RULES: CheckerRules =
     CheckerRules::new(NAME, &[LASTS, STAYS_ENDED, ONLY_GRANTED]).with_main(&[LASTS, STAYS_ENDED]);
 
-const WRONG_CLOCK: Ground = Ground::Allowed("A clock was wrong, and a lease relies on the clocks");
+const WRONG_CLOCK: Ground =
+    Ground::Undecidable("A clock was wrong, which may explain that; run once without clock faults");
 
 pub(super) const LIFETIMES: Batch = Batch::new(NAME, check);
 

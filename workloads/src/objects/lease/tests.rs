@@ -1,9 +1,11 @@
-use ordeal_core::{Event, Remark};
+use ordeal_core::{Event, Verdict};
 use serde_json::json;
 
 use super::*;
 use crate::checking::by_hand::{self, CheckResult, VALID, checked, found, marks, outcomes, verdict_of};
 use crate::objects::tests::script::script;
+
+const UNDECIDED: CheckResult = (Verdict::Unknown, vec![]);
 
 /// The verdict on a lease of 1 s that is granted at once and renewed at 0.5 s, and on these operations.
 fn after_renewal(operations: &Value, others: Vec<Event>) -> CheckResult {
@@ -62,8 +64,8 @@ fn only_a_clock_that_was_wrong_around_the_last_renewal_excuses_an_early_end() {
     let early = json!([[5000, 5001, "renew", 1000, true], [5500, 5501, "observe", null, false]]);
     for (name, from_ms, expected) in [
         ("clock-step", 3000, found("expired-early")),
-        ("clock-step", 4500, VALID),
-        ("clock-step", 5200, VALID),
+        ("clock-step", 4500, UNDECIDED),
+        ("clock-step", 5200, UNDECIDED),
         ("clock-step", 5600, found("expired-early")),
         ("pause", 5200, found("expired-early")),
     ] {
@@ -74,10 +76,10 @@ fn only_a_clock_that_was_wrong_around_the_last_renewal_excuses_an_early_end() {
 #[test]
 fn a_wrong_clock_may_bring_a_lease_back() {
     let back = json!([[1600, 1601, "observe", null, false], [3000, 3001, "observe", null, true]]);
-    assert_eq!(after_renewal(&back, fault("clock-step", 2000)), VALID);
+    assert_eq!(after_renewal(&back, fault("clock-step", 2000)), UNDECIDED);
     let all = json!([[1, 2, "grant", 1000, 1000], back[0], back[1]]);
-    let notes = &checked(&LIFETIMES, &script(&all, fault("clock-step", 2000))).remarks[&Remark::Note];
-    assert!(notes[0].contains("had found it gone. A clock was wrong"), "{notes:?}");
+    let summary = checked(&LIFETIMES, &script(&all, fault("clock-step", 2000))).summary;
+    assert!(summary.contains("had found it gone. A clock was wrong"), "{summary}");
 }
 
 #[test]

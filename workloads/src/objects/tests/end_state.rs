@@ -113,3 +113,11 @@ fn transactions_that_are_forgotten_in_the_end_are_lost_unless_durability_is_not_
         assert_eq!(found.summary.contains("not looked for"), !is_lost, "{found:?}");
     }
 }
+
+#[test]
+fn the_registers_of_transactions_begin_empty() {
+    let plan = Plan { promise: [("level".into(), "serializable".into())].into(), ..plan("wr") };
+    let read = json!([[1, 2, "txn", [["r", 1, null]], [["r", 1, 7]]]]);
+    let history = script::script(&read, Vec::new());
+    assert_eq!(check(&plan, &history)[0].anomalies[0].name, "unwritten-read");
+}
