@@ -57,11 +57,16 @@ struct Writes {
     function: Option<String>,
     /// Whether the callee has shown that a function was called for its effect.
     is_confirmed: bool,
+    isolation_level: Option<&'static str>,
 }
 
 impl Transaction {
     pub(super) fn begin(&mut self) {
         self.writes.get_or_insert_default();
+    }
+
+    pub(super) fn begin_at(&mut self, isolation_level: Option<&'static str>) {
+        self.writes.get_or_insert_default().isolation_level = isolation_level;
     }
 
     /// Returns the label that a command has here: a write in a transaction takes effect only with the commit.
@@ -90,7 +95,7 @@ impl Transaction {
     /// Ends the transaction. Returns the label of its commit, if it may have written something.
     pub(super) fn commit(&mut self, verb: &str) -> Option<Label> {
         let writes = self.writes.take()?;
-        let label = if writes.objects.is_empty() {
+        let mut label = if writes.objects.is_empty() {
             let access = if writes.is_confirmed { Access::Write } else { Access::Unknown };
             let label = Label::new(format!("{verb} {}", writes.function?), access, ());
             Label { is_write_presumed: !writes.is_confirmed, ..label }
@@ -98,6 +103,9 @@ impl Transaction {
             let objects = list_names(writes.objects.iter().map(String::as_str));
             Label::new(format!("{verb} {objects}"), Access::Write, ())
         };
+        if let Some(level) = writes.isolation_level {
+            label.statement += &format!(" (at {level})");
+        }
         Some(Label { is_commit: true, ..label }.with_variant(writes.first_shape))
     }
 

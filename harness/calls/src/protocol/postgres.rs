@@ -195,8 +195,8 @@ impl Postgres {
         let round = self.answers.join_round();
         let is_commit = matches!(statement, Statement::Commit(_));
         let label = match statement {
-            Statement::Begin => {
-                self.transaction.begin();
+            Statement::Begin(level) => {
+                self.transaction.begin_at(level);
                 None
             }
             Statement::Rollback => {

@@ -16,7 +16,8 @@ pub(super) const UNKNOWN_FUNCTION: &str = "function";
 
 #[derive(Clone)]
 pub(super) enum Statement {
-    Begin,
+    /// With its isolation level, if that is stronger than usual.
+    Begin(Option<&'static str>),
     /// It ends a transaction with this verb, and keeps its writes.
     Commit(&'static str),
     Rollback,
@@ -97,7 +98,7 @@ fn statement(all_tokens: &[&str]) -> Option<Statement> {
     let verb = *tokens.iter().find(|token| **token != "(")?;
     let write = |verb: &str, object: &str| Some(Statement::query(verb, object, Access::Write, tokens));
     match verb {
-        "begin" | "start" => return Some(Statement::Begin),
+        "begin" | "start" => return Some(Statement::Begin(isolation_level(tokens))),
         "commit" if tokens == ["commit", "prepared"] => return write(verb, "PREPARED"),
         "commit" | "end" => return Some(Statement::Commit("COMMIT")),
         "prepare" if tokens == ["prepare", "transaction"] => return Some(Statement::Commit("PREPARE")),
@@ -121,6 +122,14 @@ fn statement(all_tokens: &[&str]) -> Option<Statement> {
         "fetch" | "move" => Some(Statement::query(verb, "", Access::Read, ())),
         _ => None,
     }
+}
+
+fn isolation_level(tokens: &[&str]) -> Option<&'static str> {
+    tokens.iter().find_map(|token| match *token {
+        "serializable" => Some("SERIALIZABLE"),
+        "repeatable" => Some("REPEATABLE READ"),
+        _ => None,
+    })
 }
 
 /// The index of a verb that changes rows: at the beginning, or in or after a common table expression.

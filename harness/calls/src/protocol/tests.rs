@@ -18,6 +18,15 @@ fn redis(commands: &[&str]) -> Vec<u8> {
 }
 
 #[test]
+fn a_commit_names_the_isolation_level_of_its_transaction() {
+    let bytes = postgres(&["QBEGIN ISOLATION LEVEL REPEATABLE READ; DELETE FROM t; COMMIT|"]);
+    assert_eq!(
+        Decoder::default().caller_sent(&bytes, false).unwrap().statement,
+        "COMMIT t (at REPEATABLE READ)"
+    );
+}
+
+#[test]
 fn a_statement_keeps_its_conditions_and_locks_but_no_value() {
     let statement = |sql: &str| match &sql::Script::new(false).read(format!("{sql}\0").as_bytes())[..] {
         [sql::Statement::Query { label, .. }] => label.statement.clone(),

@@ -98,39 +98,59 @@ pub(super) fn has_outdated_read(trial: &Trial) -> bool {
     trial.schedule.as_ref().is_some_and(|schedule| !outdated_reads(&schedule.calls).is_empty())
 }
 
-/// The reads after which a write of the other request takes effect, before one of the reader does.
-///
-/// The best evidence is a request's last read of the table that is written, if its own next write follows. But it may first write
-/// something else, and a view names no table that is written.
+/// What shows that a read is outdated: the other request makes a write take effect between it and a write of the reader.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Evidence {
+    /// The other writes the table that was read, before the reader's next write.
+    TableBeforeNextWrite,
+    /// It does so before the reader's last write, who may first write something else.
+    TableBeforeLastWrite,
+    /// It writes anything before the reader's next write. A view names no table that is written.
+    AnyBeforeNextWrite,
+}
+
+/// The outdated reads, by the best evidence that any has.
 fn outdated_reads(calls: &[StoreCall]) -> Vec<usize> {
-    let effect_of = |write: usize| match calls[write].effect {
+    let writes = Vec::from_iter((0..calls.len()).filter_map(|at| Some((&calls[at], effect_of(calls, at)?))));
+    for evidence in
+        [Evidence::TableBeforeNextWrite, Evidence::TableBeforeLastWrite, Evidence::AnyBeforeNextWrite]
+    {
+        let outdated =
+            Vec::from_iter((0..calls.len()).filter(|&at| is_outdated(calls, &writes, at, evidence)));
+        if !outdated.is_empty() {
+            return outdated;
+        }
+    }
+    Vec::new()
+}
+
+/// The position of the call with which this one takes effect, if it writes.
+fn effect_of(calls: &[StoreCall], write: usize) -> Option<usize> {
+    let is_its_commit =
+        |at: &usize| calls[*at].by == calls[write].by && calls[*at].effect == CallEffect::Commit;
+    match calls[write].effect {
         CallEffect::Read | CallEffect::Lock => None,
-        CallEffect::Change => (write..calls.len())
-            .find(|&at| calls[at].by == calls[write].by && calls[at].effect == CallEffect::Commit),
+        CallEffect::Change => (write..calls.len()).find(is_its_commit),
         CallEffect::Commit | CallEffect::Write => Some(write),
-    };
-    let writes = Vec::from_iter((0..calls.len()).filter_map(|at| Some((&calls[at], effect_of(at)?))));
-    let is_outdated = |at: usize, needs_table: bool, needs_next: bool| {
-        let read = &calls[at];
-        let is_related = |other: &StoreCall| !needs_table || other.object == read.object;
-        let later = writes.iter().filter(|(_, effect)| *effect > at);
-        let own = later.clone().filter(|(write, _)| write.by == read.by).map(|(_, effect)| *effect);
-        let Some(used) = (if needs_next { own.min() } else { own.max() }) else { return false };
-        let is_last_before = |end: usize| {
-            !calls[at + 1..end].iter().any(|it| it.by == read.by && is_read(it) && is_related(it))
-        };
-        let mut others =
-            later.filter(|(write, effect)| write.by != read.by && *effect < used && is_related(write));
-        is_read(read) && others.any(|(_, effect)| is_last_before(if needs_table { *effect } else { used }))
-    };
-    let find = |(needs_table, needs_next)| {
-        Vec::from_iter((0..calls.len()).filter(|&at| is_outdated(at, needs_table, needs_next)))
-    };
-    [(true, true), (true, false), (false, true)]
-        .into_iter()
-        .map(find)
-        .find(|found| !found.is_empty())
-        .unwrap_or_default()
+    }
+}
+
+/// Of several such reads, only the last counts. `writes`: each with the position at which it takes effect.
+fn is_outdated(calls: &[StoreCall], writes: &[(&StoreCall, usize)], at: usize, evidence: Evidence) -> bool {
+    let read = &calls[at];
+    let is_of_any_table = evidence == Evidence::AnyBeforeNextWrite;
+    let is_related = |other: &StoreCall| is_of_any_table || other.object == read.object;
+    let later = writes.iter().filter(|(_, effect)| *effect > at);
+    let own = later.clone().filter(|(write, _)| write.by == read.by).map(|(_, effect)| *effect);
+    let used = if evidence == Evidence::TableBeforeLastWrite { own.max() } else { own.min() };
+    let Some(used) = used else { return false };
+    let mut others =
+        later.filter(|(write, effect)| write.by != read.by && *effect < used && is_related(write));
+    is_read(read)
+        && others.any(|&(_, effect)| {
+            let between = &calls[at + 1..if is_of_any_table { used } else { effect }];
+            !between.iter().any(|it| it.by == read.by && is_read(it) && is_related(it))
+        })
 }
 
 fn is_read(call: &StoreCall) -> bool {

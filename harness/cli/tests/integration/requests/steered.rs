@@ -53,6 +53,13 @@ fn a_held_request_shows_its_statements_and_a_lock_passes_every_schedule() {
     let folder = folder();
     folder.call("run --target . --faults none --for 2s -o trait=bug-unlocked --out broken").exits(1);
     assert_statements(&folder, "broken");
+    folder.write("twice.http", FILE.replace("### get", "### pay\nPOST /{{key}}/{{n}}\n\n### get"));
+    folder
+        .call("run --target . --requests twice.http --faults none --for 1s -o trait=bug-unlocked --out twice")
+        .exits(1);
+    let found = finding(&folder, "twice")["anomalies"].as_array().unwrap().clone();
+    let with = |text| found.iter().filter(|it| it.to_string().contains(text)).count();
+    assert_eq!((with("B: DECRBY coins:*"), with("The same statements raced as in `")), (1, 2), "{found:?}");
     folder.call("check broken").exits(1).prints("B: DECRBY coins:*");
     folder.call("run --target . --faults none --for 2s --out locked").exits(0).says("schedules");
     assert!(folder.read("locked/history.jsonl").contains("SET lock:*"));
