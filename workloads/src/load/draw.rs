@@ -60,19 +60,37 @@ pub(crate) struct Keys {
     count: u64,
     is_skewed: bool,
     current: u64,
+    /// The first of the few keys. Each stage gets others, because a key that has grown large makes its requests slow.
+    first_few: u64,
+    is_focused: bool,
 }
 
 impl Keys {
     /// Chooses from `0..count`, at least one key, as [`SKEW`] says.
     pub(crate) fn new(plan: &Plan, count: u64) -> Self {
-        Keys { count: count.max(1), is_skewed: promised(plan, &SKEW.promise) == "exponential", current: 0 }
+        Keys {
+            count: count.max(1),
+            is_skewed: promised(plan, &SKEW.promise) == "exponential",
+            current: 0,
+            first_few: 0,
+            is_focused: false,
+        }
     }
 
     /// The next key, which is often the previous one.
     pub(crate) fn next(&mut self, rng: &mut Rng, focus: Focus) -> u64 {
+        match focus {
+            Focus::FewKeys => self.is_focused = true,
+            Focus::AnyKey if std::mem::take(&mut self.is_focused) => self.first_few += FEW_KEYS,
+            Focus::AnyKey | Focus::SameKey => {}
+        }
         if focus != Focus::SameKey && !rng.chance(SAME_KEY_PROBABILITY) {
             let is_among_few = focus == Focus::FewKeys && rng.chance(FEW_KEYS_SHARE);
-            self.current = if is_among_few { rng.below(self.count.min(FEW_KEYS)) } else { self.any(rng) };
+            self.current = if is_among_few {
+                (self.first_few + rng.below(self.count.min(FEW_KEYS))) % self.count
+            } else {
+                self.any(rng)
+            };
         }
         self.current
     }
@@ -134,5 +152,7 @@ mod tests {
         let free = draw(Focus::AnyKey);
         assert!(on_two(&free) < 200);
         assert_eq!(draw(Focus::SameKey), [free[999]; 1_000]);
+        let again = draw(Focus::FewKeys);
+        assert!(again.iter().filter(|key| (FEW_KEYS..2 * FEW_KEYS).contains(key)).count() > 850);
     }
 }

@@ -32,12 +32,16 @@ pub(super) fn declared(plan: &Plan) -> BTreeSet<usize> {
     })
 }
 
-/// The coordinators as the target of a fault: the nodes that the promise names, or else the role.
-pub(super) fn fault_target(plan: &Plan, topology: &Topology) -> String {
+/// The coordinators as the target of a fault: the nodes that the promise names, or else the role, if there is one.
+pub(super) fn fault_target(plan: &Plan, topology: &Topology) -> Option<String> {
     let serving = topology.serving(plan.all_nodes());
     let positions = parse(promised(plan, &PROMISE)).unwrap_or_default();
     let nodes = Vec::from_iter(positions.into_iter().filter_map(|position| serving.get(position).copied()));
-    if nodes.is_empty() { "coordinator".to_owned() } else { names::list(&nodes) }
+    if nodes.is_empty() {
+        topology.role("coordinator").map(|role| role.name.clone())
+    } else {
+        Some(names::list(&nodes))
+    }
 }
 
 /// The value of the promise, if the roles say something else than the plan.

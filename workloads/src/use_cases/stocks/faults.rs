@@ -29,13 +29,15 @@ pub(super) fn default_faults(plan: &Plan, topology: &Topology) -> DefaultFaults 
     // A holder is cut off. When the next one dies, a node that has missed prices may take over.
     table.run(CUT_OFF_HOLDER, outage_ms).run("kill(last-acknowledged)", outage_ms).wait(REST_MS);
     // Leases outlive their coordinators, even if a holder hears nothing of the restart.
-    let restart = format!("kill({}, at-once)", fault_target(plan, topology));
+    let coordinators = fault_target(plan, topology);
+    let restart = format!("kill({}, at-once)", coordinators.as_deref().unwrap_or("coordinator"));
     for _ in 0..3 {
         table.begin(CUT_OFF_HOLDER, 2_000).run(&restart, 1_000).wait(REST_MS);
     }
     table.run("kill(one, primary)", 1_000).wait(REST_MS);
     // A wrong clock neither extends a lease for its holder nor shortens it for the others.
-    for step in ["clock-step(-1m, that-node) after 1 update", "clock-step(+1m, majority)"] {
+    let ahead = format!("clock-step(+1m, {})", coordinators.as_deref().unwrap_or("majority"));
+    for step in ["clock-step(-1m, that-node) after 1 update", &ahead] {
         table.begin(CUT_OFF_HOLDER, outage_ms).run(step, outage_ms).wait(REST_MS);
     }
     // The drawn faults need time too.
