@@ -102,19 +102,17 @@ pub(super) fn has_outdated_read(trial: &Trial) -> bool {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Evidence {
     /// The other writes the table that was read, before the reader's next write.
-    TableBeforeNextWrite,
+    SameTable,
     /// It does so before the reader's last write, who may first write something else.
-    TableBeforeLastWrite,
+    SameTableLater,
     /// It writes anything before the reader's next write. A view names no table that is written.
-    AnyBeforeNextWrite,
+    AnyTable,
 }
 
 /// The outdated reads, by the best evidence that any has.
 fn outdated_reads(calls: &[StoreCall]) -> Vec<usize> {
     let writes = Vec::from_iter((0..calls.len()).filter_map(|at| Some((&calls[at], effect_of(calls, at)?))));
-    for evidence in
-        [Evidence::TableBeforeNextWrite, Evidence::TableBeforeLastWrite, Evidence::AnyBeforeNextWrite]
-    {
+    for evidence in [Evidence::SameTable, Evidence::SameTableLater, Evidence::AnyTable] {
         let outdated =
             Vec::from_iter((0..calls.len()).filter(|&at| is_outdated(calls, &writes, at, evidence)));
         if !outdated.is_empty() {
@@ -138,11 +136,11 @@ fn effect_of(calls: &[StoreCall], write: usize) -> Option<usize> {
 /// Of several such reads, only the last counts. `writes`: each with the position at which it takes effect.
 fn is_outdated(calls: &[StoreCall], writes: &[(&StoreCall, usize)], at: usize, evidence: Evidence) -> bool {
     let read = &calls[at];
-    let is_of_any_table = evidence == Evidence::AnyBeforeNextWrite;
+    let is_of_any_table = evidence == Evidence::AnyTable;
     let is_related = |other: &StoreCall| is_of_any_table || other.object == read.object;
     let later = writes.iter().filter(|(_, effect)| *effect > at);
     let own = later.clone().filter(|(write, _)| write.by == read.by).map(|(_, effect)| *effect);
-    let used = if evidence == Evidence::TableBeforeLastWrite { own.max() } else { own.min() };
+    let used = if evidence == Evidence::SameTableLater { own.max() } else { own.min() };
     let Some(used) = used else { return false };
     let mut others =
         later.filter(|(write, effect)| write.by != read.by && *effect < used && is_related(write));
