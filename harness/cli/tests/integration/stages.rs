@@ -162,7 +162,18 @@ replica, lock = "#;
 #[ignore = "long"]
 fn the_run_waits_for_a_late_reconnection_and_only_a_promise_makes_that_a_violation() {
     let dir = example("replicas");
-    dir.replace("mine/server.py", "time.sleep(0.2)", "time.sleep(8 if position else 0.2)");
+    // A link resumes 8 s after its last break. One that slept meanwhile would miss breaks, and resume at any time.
+    dir.replace("mine/server.py", "    position = 0\n", "    position = resumes = 0\n");
+    dir.replace(
+        "mine/server.py",
+        "time.sleep(0.2)",
+        "resumes = position and time.time() + 8; time.sleep(0.2)",
+    );
+    dir.replace(
+        "mine/server.py",
+        "readline())]",
+        "readline())]; changes = changes if time.time() > resumes else []",
+    );
     let run = |more: &str| dir.call(&format!("run set --target ./mine --stages broken-connections {more}"));
     run("--out run").exits(0).says("stages: broken-connections\n").says("a change did not spread for");
     let is_wait =
