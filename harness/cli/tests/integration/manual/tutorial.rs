@@ -2,13 +2,15 @@
 //!
 //! In a block `console`, a command follows `$ ` and must exit with 0. Its output must have the lines below it, in their
 //! order; numbers and line breaks may differ, and `…` stands for anything. In a block `console fails`, it must exit with 1,
-//! and indented lines are not compared: each run has other evidence. In a block `console varies`, no line is compared.
-//! In a block `console undecided`, it must exit with 3. A block `LANGUAGE FILE` is text to add to a file.
+//! and of the indented lines only the statements of a race are compared: each run has other evidence. In a block
+//! `console varies`, no line is compared. In a block `console undecided`, it must exit with 3. A block `LANGUAGE FILE` is
+//! text to add to a file.
 
 use std::fs;
 
 use ordeal_testing::need_program;
 
+use crate::applications::need_postgresql_and;
 use crate::common::{Printed, repository};
 use crate::user::{User, need_disks};
 
@@ -34,6 +36,11 @@ fn missing<'a>(lines: impl IntoIterator<Item = &'a str>, output: &str) -> Option
     lines.into_iter().find(|line| !line.split('…').all(&mut skip))
 }
 
+fn differs_between_runs(line: &str) -> bool {
+    let is_statement = matches!(line.split_whitespace().next(), Some("A:" | "B:"));
+    line.starts_with(' ') && !is_statement
+}
+
 fn follow(user: &User, page: &str) {
     let text = fs::read_to_string(repository().join("harness/manual/tutorial").join(page)).unwrap();
     assert!(text.contains("```console"), "{page} has no commands");
@@ -49,7 +56,7 @@ fn follow(user: &User, page: &str) {
             }
         };
         let fails = result == "fails";
-        let is_compared = |line: &&str| !(result == "varies" || (fails && line.starts_with(' ')));
+        let is_compared = |line: &&str| !(result == "varies" || (fails && differs_between_runs(line)));
         for step in format!("\n{body}").replace("\\\n", "").split("\n$ ").skip(1) {
             let (command, shown) = step.split_once('\n').unwrap_or((step, ""));
             let mut shell = user.shell(&format!("unset ORDEAL_VERBOSE; cd {folder}; {command}"));
@@ -90,6 +97,7 @@ fn an_own_implementation_is_audited() {
 #[test]
 #[ignore = "long"]
 fn a_race_is_found_and_fixed() {
+    need_postgresql_and("psycopg2");
     follow(&User::with(&[], &[]), "7-requests.md");
 }
 

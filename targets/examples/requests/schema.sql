@@ -1,0 +1,1 @@
+CREATE TABLE shows (id serial PRIMARY KEY, free integer NOT NULL);
