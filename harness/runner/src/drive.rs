@@ -1,5 +1,6 @@
 //! Executes the orders of a scheduler: each fault waits for its trigger, finds its target, and takes its locks.
 
+mod callers;
 mod conditions;
 mod execution;
 mod failovers;
@@ -73,6 +74,8 @@ pub(crate) struct Driver {
     /// The kinds of fault that can be injected.
     pub(crate) faults: Arc<[Arc<dyn Nemesis>]>,
     primaries: Arc<Mutex<Primaries>>,
+    /// Those that the next fault waits for.
+    callers: Arc<Mutex<Vec<callers::Caller>>>,
     /// The node that a failover keeps away at the moment.
     away: watch::Sender<Option<usize>>,
     /// What steps have begun, and no scheduler waits for.
@@ -95,6 +98,7 @@ impl Driver {
         let journal = clients.journal.clone();
         let injections = Injections::new(journal.clone(), cluster.clone(), Arc::clone(&config.progress));
         Driver {
+            callers: Arc::new(Mutex::new(callers::callers(&clients.topology))),
             cluster,
             journal,
             clients,
