@@ -1,4 +1,4 @@
-//! Holds one request before a call to its store, while another one passes.
+//! Holds one request before a call to its store while another one passes, or gives a request a fault at a commit.
 //!
 //! Only one request runs at a time, so it owns every call but those that also come while nothing runs and lack its key.
 //! A hold is only a slow network, so a wrong guess loses a schedule, and accuses nobody.
@@ -7,21 +7,24 @@
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use ordeal_core::suite::TURN;
-use ordeal_core::{CallEffect, Handling, Party, Racer, StoreCall, StreamTap};
+use ordeal_core::suite::{CallFault, TURN};
+use ordeal_core::{CallEffect, CommitFault, Interruption, Racer, Schedule, StoreCall, StreamTap};
 use ordeal_os::mutex::lock;
 
-use crate::label::{Access, Label};
-use crate::protocol::Decoder;
+use crate::connection::{CallObserver, gated};
+use crate::label::{Access, CallAnswer, Label};
 
 /// The most calls of a race that are kept.
 const CALLS_MAX: usize = 400;
 /// A call without an answer for this long waits for a lock of the store.
 const BLOCKED: Duration = Duration::from_millis(100);
+/// A request is cut off for at most this long, because it may try again for ever.
+const CUT_MAX: Duration = Duration::from_secs(2);
+/// A shorter key may be in any call by chance.
+const KEY_BYTES_MIN: usize = 8;
 
 /// It sees the calls on all connections to the stores of a system.
 #[derive(Clone, Default)]
@@ -38,29 +41,32 @@ struct State {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
-    /// The first runs, and has not reached its call.
-    Armed,
-    /// Only this one runs.
-    Running(Racer),
+    /// The first runs until it has made so many calls; `None`: until its first change.
+    Armed(Option<usize>),
     /// The first has reached its call, and its further calls are held too.
     Holding,
+    /// Only this one runs.
+    Running(Racer),
     /// Both run, so a call belongs to the last user of its connection.
     Free,
+    /// The first runs alone, and has not reached this fault.
+    Doomed(Interruption),
+    /// Its calls fail, since this time.
+    Cut(Instant),
 }
 
 struct SteeredRace {
-    key: String,
-    /// The number of the first one's calls before it is held; `None`: those before its first change.
-    hold_at: Option<usize>,
     phase: Phase,
-    passed: Vec<StoreCall>,
-    /// With their shapes.
-    held: Vec<(u64, StoreCall)>,
+    schedule: Schedule,
+    /// The held calls of the first, with their connections and shapes.
+    held: Vec<(u64, u64, StoreCall)>,
+    /// The connection on which the second gets no answer, so that the first can end.
+    parked: Option<u64>,
     owners: BTreeMap<u64, Racer>,
-    /// Those of the second one's calls. It only polls while it repeats them.
+    /// Those of the calls in this phase. A request only polls while it repeats them.
     shapes: BTreeSet<u64>,
     progressed: Instant,
-    /// The connection of its last call, until that has an answer.
+    /// The connection of the last call, until that has an answer.
     unanswered: Option<(u64, Instant)>,
 }
 
@@ -69,7 +75,7 @@ impl Gate {
     pub fn connection(&self) -> Box<dyn StreamTap> {
         let mut state = lock(&self.0);
         state.connections += 1;
-        Box::new(GatedConnection { gate: self.clone(), id: state.connections, decoder: Decoder::default() })
+        gated(StoreConnection { gate: self.clone(), id: state.connections })
     }
 
     /// Begins or ends a time in which no request runs.
@@ -78,13 +84,21 @@ impl Gate {
     }
 
     /// Begins a race on this key. Its first request is held after so many calls, or else before its first change.
-    pub fn arm(&self, key: &str, hold_at: Option<usize>) {
+    pub fn arm(&self, key: String, call: Option<usize>) {
+        self.begin(Phase::Armed(call), Schedule { key, call, ..Schedule::default() });
+    }
+
+    /// Begins a single request on this key, which is to meet this fault.
+    pub fn interrupt(&self, key: String, fault: Interruption) {
+        self.begin(Phase::Doomed(fault), Schedule { key, ..Schedule::default() });
+    }
+
+    fn begin(&self, phase: Phase, schedule: Schedule) {
         lock(&self.0).race = Some(SteeredRace {
-            key: key.to_owned(),
-            hold_at,
-            phase: Phase::Armed,
-            passed: Vec::new(),
+            phase,
+            schedule,
             held: Vec::new(),
+            parked: None,
             owners: BTreeMap::new(),
             shapes: BTreeSet::new(),
             progressed: Instant::now(),
@@ -92,7 +106,7 @@ impl Gate {
         });
     }
 
-    /// Whether a call is held.
+    /// Whether a call of the first request is held.
     pub fn is_holding(&self) -> bool {
         lock(&self.0).race.as_ref().is_some_and(|race| !race.held.is_empty())
     }
@@ -100,13 +114,12 @@ impl Gate {
     /// The calls from now on are those of the second request.
     pub fn admit_second(&self) {
         if let Some(race) = &mut lock(&self.0).race {
-            race.phase = Phase::Running(Racer::Second);
-            race.progressed = Instant::now();
+            race.enter(Phase::Running(Racer::Second));
         }
     }
 
-    /// Whether the second request waits for a lock of the store, or has made no new kind of call for this long.
-    pub fn is_second_waiting(&self, silence: Duration) -> bool {
+    /// Whether the running request waits for a lock of the store, or has made no new kind of call for this long.
+    pub fn is_waiting(&self, silence: Duration) -> bool {
         lock(&self.0).race.as_ref().is_none_or(|race| {
             race.unanswered.is_some_and(|(_, since)| since.elapsed() >= BLOCKED)
                 || race.progressed.elapsed() >= silence
@@ -116,71 +129,96 @@ impl Gate {
     /// Notes that the first request has not waited for the held call, which therefore is none of its own.
     pub fn disown(&self) {
         let State { background, race, .. } = &mut *lock(&self.0);
-        background.extend(race.as_ref().and_then(|race| race.held.first()).map(|(shape, _)| *shape));
+        background.extend(race.as_ref().and_then(|race| race.held.first()).map(|(_, shape, _)| *shape));
     }
 
-    /// Ends the hold. The transport must then deliver what it has kept.
-    pub fn release(&self, is_second_running: bool) {
+    /// Ends the hold of the first request. If the second waits for the store, its answer is held instead, and the result
+    /// is true. The transport must then deliver what it has kept.
+    pub fn release_first(&self, is_second_running: bool) -> bool {
+        let Some(race) = &mut lock(&self.0).race else { return false };
+        let is_blocked = |(_, since): &(u64, Instant)| is_second_running && since.elapsed() >= BLOCKED;
+        race.parked = race.unanswered.filter(is_blocked).map(|(connection, _)| connection);
+        let is_alone = !is_second_running || race.parked.is_some();
+        race.enter(if is_alone { Phase::Running(Racer::First) } else { Phase::Free });
+        race.schedule.calls.extend(race.held.drain(..).map(|(.., call)| call));
+        race.parked.is_some()
+    }
+
+    /// Ends the hold of that answer.
+    pub fn release_second(&self, is_first_running: bool) {
         if let Some(race) = &mut lock(&self.0).race {
-            race.phase = if is_second_running { Phase::Free } else { Phase::Running(Racer::First) };
-            race.passed.extend(race.held.drain(..).map(|(_, call)| call));
+            race.parked = None;
+            race.enter(if is_first_running { Phase::Free } else { Phase::Running(Racer::Second) });
         }
     }
 
-    /// Ends the race, and returns its calls.
-    pub fn finish(&self) -> Vec<StoreCall> {
-        lock(&self.0).race.take().map(|race| race.passed).unwrap_or_default()
-    }
-
-    fn on_call(&self, connection: u64, label: Label, bytes: &[u8]) -> Handling {
-        let State { background, is_listening, race, .. } = &mut *lock(&self.0);
-        match race {
-            Some(race) if !background.contains(&label.shape) || race.is_named_in(bytes) => {
-                return race.on_call(connection, label);
-            }
-            None if *is_listening => _ = background.insert(label.shape),
-            _ => {}
-        }
-        Handling::Pass
-    }
-
-    fn on_answer(&self, connection: u64) {
-        if let Some(race) = &mut lock(&self.0).race {
-            race.unanswered.take_if(|(waiting, _)| *waiting == connection);
-        }
+    /// Ends the race. Its schedule lacks the time of the hold.
+    pub fn finish(&self) -> Schedule {
+        lock(&self.0).race.take().map(|race| race.schedule).unwrap_or_default()
     }
 }
 
 impl SteeredRace {
-    fn is_named_in(&self, bytes: &[u8]) -> bool {
-        memchr::memmem::find(bytes, self.key.as_bytes()).is_some()
+    fn enter(&mut self, phase: Phase) {
+        self.phase = phase;
+        self.shapes.clear();
+        self.progressed = Instant::now();
+        self.unanswered = None;
     }
 
-    fn on_call(&mut self, connection: u64, label: Label) -> Handling {
+    fn is_named_in(&self, bytes: &[u8]) -> bool {
+        let key = self.schedule.key.as_bytes();
+        key.len() >= KEY_BYTES_MIN && memchr::memmem::find(bytes, key).is_some()
+    }
+
+    fn on_call(&mut self, connection: u64, label: Label) -> Option<CallFault> {
         let by = match self.phase {
             Phase::Running(racer) => racer,
-            Phase::Armed | Phase::Holding => Racer::First,
             Phase::Free => self.owners.get(&connection).copied().unwrap_or(Racer::Second),
+            Phase::Armed(_) | Phase::Holding | Phase::Doomed(_) | Phase::Cut(_) => Racer::First,
         };
         self.owners.insert(connection, by);
         let shape = label.shape;
         let call = store_call(by, label);
-        let is_due = self.hold_at.map_or(call.effect.writes(), |at| at == self.passed.len());
-        if self.phase == Phase::Holding || (self.phase == Phase::Armed && is_due) {
-            self.phase = Phase::Holding;
-            self.held.push((shape, call));
-            return Handling::Hold;
+        let fault = self.fault_at(call.effect);
+        if fault == Some(CallFault::Hold) {
+            self.held.push((connection, shape, call));
+            return fault;
         }
-        if by == Racer::Second {
-            self.unanswered = Some((connection, Instant::now()));
-            if self.shapes.insert(shape) {
-                self.progressed = Instant::now();
+        self.unanswered = Some((connection, Instant::now()));
+        if self.shapes.insert(shape) {
+            self.progressed = Instant::now();
+        }
+        if self.schedule.calls.len() < CALLS_MAX {
+            self.schedule.calls.push(call);
+        }
+        fault
+    }
+
+    /// What happens to the next call, which has this effect.
+    fn fault_at(&mut self, effect: CallEffect) -> Option<CallFault> {
+        let passed = &self.schedule.calls;
+        let commits = || passed.iter().filter(|call| call.effect.commits()).count();
+        let (phase, fault) = match self.phase {
+            Phase::Armed(call) if call.map_or(effect.writes(), |at| at == passed.len()) => {
+                (Phase::Holding, Some(CallFault::Hold))
             }
-        }
-        if self.passed.len() < CALLS_MAX {
-            self.passed.push(call);
-        }
-        Handling::Pass
+            Phase::Holding => (Phase::Holding, Some(CallFault::Hold)),
+            Phase::Doomed(fault) if effect.commits() && commits() == fault.commit => {
+                self.schedule.fault = Some(fault);
+                match fault.kind {
+                    CommitFault::Fail => (Phase::Running(Racer::First), Some(CallFault::Fail)),
+                    CommitFault::LoseResponse => {
+                        (Phase::Running(Racer::First), Some(CallFault::LoseResponse))
+                    }
+                    CommitFault::Cut => (Phase::Cut(Instant::now()), None),
+                }
+            }
+            Phase::Cut(since) if since.elapsed() < CUT_MAX => (self.phase, Some(CallFault::Fail)),
+            phase => (phase, None),
+        };
+        self.phase = phase;
+        fault
     }
 }
 
@@ -198,29 +236,34 @@ fn store_call(
     StoreCall { by, effect, statement: (text != TURN).then_some(statement), object }
 }
 
-struct GatedConnection {
+struct StoreConnection {
     gate: Gate,
     id: u64,
-    decoder: Decoder,
 }
 
-impl fmt::Debug for GatedConnection {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.id.fmt(out)
-    }
-}
-
-impl StreamTap for GatedConnection {
-    fn sent(&mut self, by: Party, bytes: &[u8]) -> Handling {
-        if by == Party::Caller {
-            let label = self.decoder.caller_sent(bytes, false);
-            return label.map_or(Handling::Pass, |label| self.gate.on_call(self.id, label, bytes));
+impl CallObserver for StoreConnection {
+    fn on_call(&mut self, label: Label, bytes: &[u8]) -> Option<CallFault> {
+        let State { background, is_listening, race, .. } = &mut *lock(&self.gate.0);
+        match race {
+            Some(race) if !background.contains(&label.shape) || race.is_named_in(bytes) => {
+                return race.on_call(self.id, label);
+            }
+            None if *is_listening => _ = background.insert(label.shape),
+            _ => {}
         }
-        if self.decoder.callee_sent(bytes).is_some() {
-            self.gate.on_answer(self.id);
-        }
-        Handling::Pass
+        None
     }
 
-    fn abandoned(&mut self) {}
+    fn on_answer(&mut self, _answer: CallAnswer, due: Option<CallFault>) -> Option<CallFault> {
+        let state = &mut *lock(&self.gate.0);
+        let race = state.race.as_mut()?;
+        race.unanswered.take_if(|(waiting, _)| *waiting == self.id);
+        if race.parked == Some(self.id) { Some(CallFault::Hold) } else { due }
+    }
+
+    fn stays_held(&self) -> bool {
+        lock(&self.gate.0).race.as_ref().is_some_and(|race| {
+            race.parked == Some(self.id) || race.held.iter().any(|(connection, ..)| *connection == self.id)
+        })
+    }
 }

@@ -1,11 +1,12 @@
-//! Reads the calls between services, and holds a request at one of them. No value of a call is kept.
+//! Reads the calls between services, and holds or fails a request at one of them. No value of a call is kept.
 
+mod connection;
 mod gate;
 mod label;
 mod port;
 mod protocol;
 
+pub use connection::{CallObserver, gated};
 pub use gate::Gate;
 pub use label::{Access, CallAnswer, Label, is_read_method};
 pub use port::open_port;
-pub use protocol::Decoder;

@@ -47,8 +47,8 @@ async fn carry(mut caller: TcpStream, store: Vec<SocketAddr>, gate: Gate) -> io:
     let (from_caller, to_caller) = caller.split();
     let (from_callee, to_callee) = callee.split();
     tokio::try_join!(
-        copy(Party::Caller, from_caller, to_callee, &tap, &gate),
-        copy(Party::Callee, from_callee, to_caller, &tap, &gate)
+        copy(Party::Caller, from_caller, to_callee, &tap),
+        copy(Party::Callee, from_callee, to_caller, &tap)
     )
     .map(drop)
 }
@@ -58,7 +58,6 @@ async fn copy(
     mut from: ReadHalf<'_>,
     mut to: WriteHalf<'_>,
     tap: &Mutex<Box<dyn StreamTap>>,
-    gate: &Gate,
 ) -> io::Result<()> {
     let mut buffer = vec![0; BUFFER_BYTES];
     loop {
@@ -67,7 +66,7 @@ async fn copy(
             return to.shutdown().await;
         }
         let handling = lock(tap).sent(by, &buffer[..length]);
-        while handling == Handling::Hold && gate.is_holding() {
+        while handling == Handling::Hold && lock(tap).stays_held() {
             tokio::time::sleep(POLL).await;
         }
         to.write_all(&buffer[..length]).await?;

@@ -44,7 +44,7 @@ impl Protocol {
 
 /// Reads one connection.
 #[derive(Default)]
-pub struct Decoder {
+pub(crate) struct Decoder {
     protocol: Protocol,
     input: Input,
     is_callers_turn: bool,
@@ -56,7 +56,7 @@ impl Decoder {
     /// Returns the call that the callee can begin with these bytes. Commands that are sent together are one call.
     ///
     /// With `follows_pause`, the bytes begin a turn even if the last one has no answer.
-    pub fn caller_sent(&mut self, bytes: &[u8], follows_pause: bool) -> Option<Label> {
+    pub(crate) fn caller_sent(&mut self, bytes: &[u8], follows_pause: bool) -> Option<Label> {
         let is_new_turn = !self.is_callers_turn || follows_pause;
         self.is_callers_turn = true;
         match self.parse(bytes) {
@@ -88,7 +88,7 @@ impl Decoder {
     }
 
     /// Reads the callee's bytes. Returns `None` if the real answer is still to come.
-    pub fn callee_sent(&mut self, bytes: &[u8]) -> Option<CallAnswer> {
+    pub(crate) fn callee_sent(&mut self, bytes: &[u8]) -> Option<CallAnswer> {
         self.is_callers_turn = false;
         if let Protocol::Parsed(parser) = &mut self.protocol
             && let Ok(answer) = parser.answer(bytes)

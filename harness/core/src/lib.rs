@@ -150,7 +150,10 @@ pub use pace::Condition;
 pub use pages::{begin_page, watch_pages};
 pub use plan::{Check, CheckTime, PLAN_VERSION, Plan, newer};
 pub use properties::{LockLease, Properties, Reads};
-pub use race::{CallEffect, RACE_PROBABILITY, Race, RaceOffset, Racer, Schedule, StoreCall, Turn};
+pub use race::{
+    CallEffect, CommitFault, HoldRank, Interruption, RACE_PROBABILITY, Race, RaceOffset, Racer, Schedule,
+    StoreCall, Turn, holds_of,
+};
 pub use reach::Reach;
 pub use regions::Regions;
 pub use rng::{Rng, splitmix64};
@@ -167,7 +170,8 @@ pub use share::Share;
 pub use split::words;
 pub use stage_span::StageSpan;
 pub use stages::{
-    BURST_STAGE, DEPOSED_MS, FAILOVER_STAGE, POWER_LOSS_STAGE, RANDOM_STAGE, StageLeftOut, Stages,
+    BURST_STAGE, DEPOSED_MS, FAILOVER_STAGE, INTERRUPTED_WRITES_STAGE, POWER_LOSS_STAGE, RANDOM_STAGE,
+    StageLeftOut, Stages,
 };
 pub use step::{FaultStep, LONG_FAULT_MS};
 pub use stored::verdict::SCRIPT;

@@ -16,6 +16,29 @@ pub enum Turn {
     Alone(Op),
     /// It sends a write together with another client.
     Race(Race),
+    /// It sends a write while nothing else runs, and the write meets a fault at a call to its store.
+    Interrupted(Op, Interruption),
+}
+
+/// A fault at one commit of a write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Interruption {
+    /// The number of the write's commits before it.
+    pub commit: usize,
+    /// What happens.
+    pub kind: CommitFault,
+}
+
+/// What happens at a commit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum CommitFault {
+    /// The connection is reset before the store gets it.
+    Fail,
+    /// The store executes it, but the connection is reset instead of the answer.
+    LoseResponse,
+    /// It succeeds, and all later calls fail. To the store, that is a crash of the server.
+    Cut,
 }
 
 /// Two writes that are released together. If no other client is free in time, only the first is sent.
@@ -47,7 +70,7 @@ pub enum RaceOffset {
     },
 }
 
-/// What has happened in a race with [`RaceOffset::AtCall`].
+/// What has happened in a race with [`RaceOffset::AtCall`], or to an [interrupted](Turn::Interrupted) write.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Schedule {
     /// The key of its operations.
@@ -58,12 +81,20 @@ pub struct Schedule {
     pub held_ms: Option<u64>,
     /// The calls of both, in the order in which they went to the store.
     pub calls: Vec<StoreCall>,
+    /// The fault that an interrupted write has met; `None` if it has made too few commits.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fault: Option<Interruption>,
 }
 
 impl Schedule {
     /// The positions of the first one's calls.
     pub fn calls_of_first(&self) -> impl Iterator<Item = usize> {
         (0..self.calls.len()).filter(|&at| self.calls[at].by == Racer::First)
+    }
+
+    /// What those calls do.
+    pub fn effects_of_first(&self) -> Vec<CallEffect> {
+        self.calls_of_first().map(|at| self.calls[at].effect).collect()
     }
 }
 
@@ -106,6 +137,11 @@ pub enum CallEffect {
     Write,
 }
 
+impl CommitFault {
+    /// All kinds.
+    pub const ALL: [CommitFault; 3] = [CommitFault::LoseResponse, CommitFault::Fail, CommitFault::Cut];
+}
+
 impl Race {
     /// Half of the races go to one node, and half have no offset.
     pub fn new(rng: &mut Rng, first: Op, second: Option<Op>) -> Self {
@@ -118,5 +154,47 @@ impl CallEffect {
     /// Whether the call may change data.
     pub fn writes(self) -> bool {
         !matches!(self, CallEffect::Read | CallEffect::Lock)
+    }
+
+    /// Whether it may change data for good.
+    pub fn commits(self) -> bool {
+        matches!(self, CallEffect::Commit | CallEffect::Write)
+    }
+}
+
+/// How likely a hold at a call is to show a race, the likeliest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum HoldRank {
+    /// The request has read what it needs.
+    FirstChange,
+    /// It may have given up a lock of its own too early.
+    Commit,
+    /// Any other call.
+    Other,
+}
+
+/// The holds of a request that makes these calls, each named as in [`RaceOffset::AtCall`].
+pub fn holds_of(calls: &[CallEffect]) -> impl Iterator<Item = (HoldRank, Option<usize>)> {
+    let first_change = calls.iter().position(|effect| effect.writes());
+    let others = calls.iter().enumerate().filter(move |(call, _)| Some(*call) != first_change);
+    let rank = |effect: &CallEffect| if effect.commits() { HoldRank::Commit } else { HoldRank::Other };
+    others.map(move |(call, effect)| (rank(effect), Some(call))).chain([(HoldRank::FirstChange, None)])
+}
+
+#[cfg(test)]
+mod tests {
+    use CallEffect::{Change, Commit, Lock, Read, Write};
+
+    use super::*;
+
+    #[test]
+    fn after_the_first_change_the_commits_are_the_likeliest_calls() {
+        let of = |calls| Vec::from_iter(holds_of(calls).filter_map(|(rank, call)| Some((call?, rank))));
+        assert_eq!(
+            of(&[Lock, Change, Change, Commit]),
+            [(0, HoldRank::Other), (2, HoldRank::Other), (3, HoldRank::Commit)]
+        );
+        assert_eq!(of(&[Write, Write]), [(1, HoldRank::Commit)]);
+        assert_eq!(of(&[Read]), [(0, HoldRank::Other)]);
     }
 }

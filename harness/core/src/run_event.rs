@@ -158,6 +158,13 @@ pub enum RunEvent {
     },
     /// A race was steered at the calls to a store.
     Steered(Schedule),
+    /// The steering has ended.
+    Schedules {
+        /// Tried.
+        tried: usize,
+        /// All.
+        of: usize,
+    },
     /// These functions never succeeded, and were answered with status 501. The run has not waited for them.
     NotImplemented {
         /// Their names.

@@ -4,6 +4,8 @@ use serde::{Deserialize, Serialize};
 
 /// The stage in the warm-up, which has no steps.
 pub const BURST_STAGE: &str = "burst";
+/// The stage that interrupts each write of a file of requests.
+pub const INTERRUPTED_WRITES_STAGE: &str = "interrupted-writes";
 /// The stage whose effect the judge looks for itself.
 pub const FAILOVER_STAGE: &str = "failover";
 /// How long a deposed leader stays cut off once another node has taken over.

@@ -24,6 +24,7 @@ mod scratch;
 mod settings;
 mod stack;
 mod stages;
+mod steering;
 mod steps;
 mod suite;
 mod systems;

@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use ordeal_core::{Plan, StorePort, Topology, URL_TARGET, Workload};
+use ordeal_core::{Plan, StorePort, URL_TARGET, Workload};
 use ordeal_targets::manifest::Manifest;
 use ordeal_targets::{requests_file, set_requests};
 use ordeal_workloads::requests::{NAME, Requests};
@@ -97,15 +97,6 @@ fn store_port(text: &str) -> Result<StorePort, PlanError> {
             "--store {text}: expected a free port, and the store on this machine, as in 6543:localhost:5432"
         ))
     })
-}
-
-/// Steers the races of a new plan if its servers have a store that Ordeal can stand before.
-pub(crate) fn choose_steering(plan: &mut Plan, topology: &Topology) {
-    let has_store =
-        topology.roles().iter().any(|role| !role.clients) && ordeal_nemesis::machine().no_switch.is_none();
-    if plan.workload == NAME && (has_store || plan.settings.stores.is_some()) {
-        plan.settings.steers = Some(true);
-    }
 }
 
 /// What the user must know before the run: what it skips of the file, and whether it goes to a running service.

@@ -91,7 +91,8 @@ fn resolve_with(request: &RunRequest, may_join: bool) -> Result<Resolved, PlanEr
     use_cases::record_roles(&mut plan, &target.topology());
     if request.plan.is_none() {
         use_cases::record_serve_ms(&mut plan, &*workload, &*target);
-        requests::choose_steering(&mut plan, &target.topology());
+        plan.settings.steers =
+            crate::steering::is_possible(&plan, &target.topology(), &*workload).then_some(true);
     }
     if let Some(Err(why)) =
         target.survives().map(|text| ordeal_nemesis::parse_with(text, &action_names(&*target)))

@@ -110,6 +110,7 @@ fn lay_out(
         may_name_leader: has_pattern(plan) && target.leaders().is_some(),
         promises_failover: plan.settings.failover_ms.is_some(),
         has_layers: has_pattern(plan) && pattern.is_some_and(|it| it.has_layers),
+        steers: plan.settings.steers == Some(true),
         limits_outages: burst::is_excluded(plan),
         has_timetable: has_times(&faults.clauses()),
         burst_clients: burst::clients(plan, may_add_clients),

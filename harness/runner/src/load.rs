@@ -9,6 +9,7 @@ mod latencies;
 mod overload;
 mod probes;
 mod rendezvous;
+mod schedules;
 mod service;
 mod source;
 mod spike;

@@ -111,6 +111,9 @@ async fn warm_up_and_load(
     let adaptation = cluster.clients.adaptation();
     let plan = &adaptation.apply(plan);
     scheduler.adapt(plan, adaptation);
+    if probing == Probing::On {
+        cluster.steer_load().await?;
+    }
     let probes = if probing == Probing::On { workload.probes(&cluster.clients.plan) } else { None };
     let (later_probes, rest) = prepare(cluster, probes).await?;
     if plan.warmup_ms == 0 {

@@ -96,6 +96,7 @@ fn races(custom: &Custom, count: usize) -> Vec<(String, HashSet<Option<Key>>)> {
             let mut ops = match turn {
                 Turn::Alone(op) => vec![op],
                 Turn::Race(race) => vec![&race.first, race.second.as_ref().unwrap()],
+                Turn::Interrupted(..) => panic!("{turn:?}"),
             };
             ops.sort_by_key(|op| &op.f);
             keys.extend(ops.iter().map(|op| op.key.clone()));

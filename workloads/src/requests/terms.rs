@@ -2,17 +2,21 @@
 
 use std::time::Duration;
 
-use ordeal_core::{Plan, URL_TARGET};
+use ordeal_core::{FaultStep, INTERRUPTED_WRITES_STAGE, Plan, URL_TARGET};
 
 use super::file::{Kind, RequestFile};
 use super::judge::FAILED_REQUEST;
+
+pub(super) const LOSE_RESPONSE: &str = "lose-response";
 
 #[derive(Clone, Default)]
 pub(super) struct Terms {
     pub(super) has_faults: bool,
     /// Whether a request can be held at its calls to a store.
     pub(super) steers: bool,
-    /// How long the service may take to recover from them.
+    /// Whether each write meets faults at its commits.
+    pub(super) interrupts_commits: bool,
+    /// How long the service may take to recover from faults.
     pub(super) patience: Duration,
     /// The service, if Ordeal has not started it.
     pub(super) url: Option<String>,
@@ -25,9 +29,14 @@ pub(super) struct Terms {
 impl Terms {
     /// Each pair of `--known` is written as a verdict prints it, with or without its anomaly.
     pub(super) fn of(plan: &Plan, file: &RequestFile) -> Result<Self, String> {
+        let steers = plan.settings.steers == Some(true);
+        let interrupts = |step: &FaultStep| {
+            step.marks.stage.as_deref() == Some(INTERRUPTED_WRITES_STAGE) && step.fault == LOSE_RESPONSE
+        };
         let mut terms = Terms {
             has_faults: !plan.all_fault_kinds().is_empty(),
-            steers: plan.settings.steers == Some(true),
+            steers,
+            interrupts_commits: steers && plan.faults.iter().any(interrupts),
             patience: plan.ready_timeout(),
             url: plan.options.get(URL_TARGET).filter(|_| plan.target == URL_TARGET).cloned(),
             ..Terms::default()

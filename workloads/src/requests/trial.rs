@@ -4,7 +4,7 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
-use ordeal_core::{ErrorKind, Event, EventKind, RunEvent, Schedule, Share};
+use ordeal_core::{ErrorKind, Event, EventKind, Interruption, RunEvent, Schedule, Share};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -217,15 +217,20 @@ pub(super) struct Trial {
     pub(super) failed_request: String,
     /// Whether a request could not be sent.
     pub(super) has_gap: bool,
-    /// `None` unless its race was steered.
+    /// `None` unless its race was steered, or its write was to be interrupted.
     pub(super) schedule: Option<Schedule>,
 }
 
 impl Trial {
     /// How its race was meant to be steered.
     pub(super) fn hold(&self) -> Option<Hold> {
-        let call = self.schedule.as_ref()?.call;
+        let call = self.schedule.as_ref().filter(|_| self.scenario().racing() == 2)?.call;
         Some(Hold { first: self.writes.iter().min_by_key(|it| it.began_ns)?.step, call })
+    }
+
+    /// The fault that its write has met at a commit, and that write.
+    pub(super) fn interruption(&self) -> Option<(Interruption, &Exchange)> {
+        Some((self.schedule.as_ref()?.fault?, self.writes.first()?))
     }
 
     pub(super) fn was_held(&self) -> bool {

@@ -119,6 +119,11 @@ pub trait StreamTap: Debug + Send {
 
     /// The caller has closed the connection while it is held.
     fn abandoned(&mut self);
+
+    /// Whether [`SwitchControl::release`] must leave this connection held.
+    fn stays_held(&self) -> bool {
+        false
+    }
 }
 
 /// The user-space switch.
@@ -141,7 +146,7 @@ pub trait SwitchControl: Send + Sync {
     /// The same, and shows those between nodes to this.
     fn tap(&self, wiretap: Arc<dyn Wiretap>);
 
-    /// Delivers what the wiretap holds.
+    /// Delivers what the wiretap holds, on each connection that does not [stay held](StreamTap::stays_held).
     fn release(&self);
 
     /// Adds a rule for connections.

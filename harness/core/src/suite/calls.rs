@@ -80,6 +80,11 @@ pub enum CallFault {
 }
 
 impl CallFault {
+    /// Whether it happens when the callee answers.
+    pub fn awaits_answer(self) -> bool {
+        matches!(self, CallFault::LoseResponse | CallFault::KillCaller)
+    }
+
     /// What follows "if": `` `api → db: COMMIT orders` loses its response``.
     pub fn clause(self, point: &Point) -> String {
         match self {

@@ -1,6 +1,6 @@
 //! Interrupts each write of a file of requests. Other faults hit whichever request happens to be running.
 
-use ordeal_core::{Condition, Trigger, names};
+use ordeal_core::{Condition, INTERRUPTED_WRITES_STAGE, Trigger, names};
 use ordeal_nemesis::Argument::{LatencyMs, Links, Nodes};
 
 use super::dependencies::Dependencies;
@@ -8,14 +8,14 @@ use super::script::{RECOVERY_MS, Script};
 use super::stage::{Facts, LeftOut, Stage, Steps};
 
 pub(super) const STAGE: Stage = Stage {
-    name: "interrupted-writes",
-    about: "With a file of requests, responses of the stores are lost, and a server is killed during each of the first \
-            eight writes.",
+    name: INTERRUPTED_WRITES_STAGE,
+    about: "With a file of requests, each write meets faults at each of its commits. Without a store, a server is killed \
+            during each of the first eight writes.",
     plan,
 };
 
 const WRITES_MAX: usize = 8;
-/// How long responses are lost, for each write.
+/// How long responses are lost under load.
 const LOSE_MS: u64 = 1_000;
 /// The calls to the stores are this slow before a kill, so that it finds other requests between two of their calls.
 const LATENCY_MS: u64 = 20;
@@ -30,10 +30,12 @@ fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     let mut script = Script::new(facts, "interrupted writes");
     let dependencies = Dependencies::of(facts).ok();
     if let Some(dependencies) = &dependencies {
-        dependencies.lose_responses(&mut script, 0, LOSE_MS * writes.len() as u64);
+        dependencies.lose_responses(&mut script, 0, LOSE_MS);
     }
+    // If the stores may lose responses, the workload itself has faults at commits before its load.
+    let killed = if facts.steers && !script.steps.is_empty() { Vec::new() } else { writes };
     let servers = facts.topology.serving(facts.initial_members());
-    for (write, &server) in writes.into_iter().zip(servers.iter().cycle()) {
+    for (write, &server) in killed.into_iter().zip(servers.iter().cycle()) {
         let first = script.steps.len();
         let at_ms = script.end_ms();
         if let Some(links) = dependencies.as_ref().map(|it| it.links(|node| node == server)) {

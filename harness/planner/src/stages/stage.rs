@@ -43,6 +43,8 @@ pub(crate) struct Facts<'a> {
     pub(crate) promises_failover: bool,
     /// Whether a contract says that some nodes use others, even if no roles say which.
     pub(crate) has_layers: bool,
+    /// Whether Ordeal stands between the servers and their stores.
+    pub(crate) steers: bool,
     /// Whether the run limits outages or failures, whatever the faults are.
     pub(crate) limits_outages: bool,
     /// Whether the random faults follow a timetable, which only works as a whole.

@@ -16,6 +16,9 @@ use crate::{CallError, RunError};
 
 /// After the healing, no retry begins later than this.
 const LAST_RETRIES: Duration = Duration::from_secs(5);
+/// The races of the load are steered for this time or so many latencies, but for no longer than the load lasts.
+const STEERING: Duration = Duration::from_secs(10);
+const STEERING_LATENCIES: u32 = 200;
 
 /// A client that stays connected after the load, with the operations that it sends after the healing.
 pub(super) type Staying = (Connection, Vec<Op>);
@@ -210,6 +213,33 @@ impl LiveCluster {
         };
         self.adapt().await?;
         self.run_undisturbed(generator).await
+    }
+
+    /// Begins the load with steered races, unless the workload chooses those itself.
+    pub(crate) async fn steer_load(&self) -> Result<(), RunError> {
+        let Some(steering) =
+            self.clients.steering.as_ref().filter(|_| !self.clients.properties.judges_by_replay)
+        else {
+            return Ok(());
+        };
+        let latency = Duration::from_millis(self.clients.adaptation().latency_ms);
+        let time = STEERING
+            .max(latency * STEERING_LATENCIES)
+            .min(Duration::from_millis(self.config.plan.duration_ms));
+        let _wait = self.config.progress.waits.begin("the steered races", time);
+        let (mut interrupt, mut violation) =
+            (self.config.interrupt.clone(), self.config.progress.violation());
+        let limit = async {
+            tokio::select! {
+                _ = wait_until(Instant::now() + time, &mut interrupt) => {}
+                Ok(_) = violation.wait_for(Option::is_some) => {}
+            }
+        };
+        self.clients.allow_slowness(true);
+        let (summary, started) = tokio::join!(steering.explore(limit), self.start_load());
+        self.clients.allow_slowness(false);
+        started?;
+        Ok(self.journal.note_run(summary).await?)
     }
 
     /// Ends the measuring of the system, and applies what follows from it, once.

@@ -36,7 +36,8 @@ pub(super) struct Invitation {
     pub(super) delay: Duration,
     /// In a steered race, it is sent when the sender of this is dropped.
     pub(super) start: Option<oneshot::Receiver<()>>,
-    accepted: Option<oneshot::Sender<()>>,
+    /// It gets the function of the write.
+    accepted: Option<oneshot::Sender<String>>,
     _running: oneshot::Sender<()>,
 }
 
@@ -47,13 +48,15 @@ impl Invitation {
     }
 
     /// Releases the first write. Returns false if that has been sent already.
-    pub(super) fn accept(&mut self) -> bool {
-        self.accepted.take().is_some_and(|accepted| accepted.send(()).is_ok())
+    pub(super) fn accept(&mut self, write: &Op) -> bool {
+        self.accepted.take().is_some_and(|accepted| accepted.send(write.f.to_string()).is_ok())
     }
 }
 
 /// The worker that sends the second write.
 pub(super) struct Rival {
+    /// The function of that write.
+    pub(super) f: String,
     start: Option<oneshot::Sender<()>>,
     ended: oneshot::Receiver<()>,
     wait: Duration,
@@ -135,8 +138,8 @@ impl Rendezvous {
         };
         mutex::lock(&self.invitations).push((places, invitation));
         self.posted.notify_waiters();
-        timeout(wait, acceptance).await.ok()?.ok()?;
-        Some(Rival { start: starter, ended, wait })
+        let f = timeout(wait, acceptance).await.ok()?.ok()?;
+        Some(Rival { f, start: starter, ended, wait })
     }
 
     /// Waits for an invitation to a worker at this place, and takes it. It may be cancelled.
@@ -186,7 +189,7 @@ mod tests {
             let race = race(same_node);
             let (rival, write) = tokio::join!(rendezvous.invite(ask(0), &race, LATENCY, LATENCY), async {
                 let mut invitation = rendezvous.try_take(place)?;
-                invitation.accept().then_some(invitation)
+                invitation.accept(&race.first).then_some(invitation)
             });
             assert_eq!(rival.is_some(), is_met);
             assert_eq!(write.map(|it| (it.write, it.delay)), is_met.then_some((race.second, LATENCY / 2)));
@@ -201,7 +204,7 @@ mod tests {
         let race = Race { second: None, ..race(true) };
         let (rival, _invitation) = tokio::join!(rendezvous.invite(ask(0), &race, LATENCY, LATENCY), async {
             let mut invitation = rendezvous.try_take(1).unwrap();
-            assert!(rendezvous.awaits_drawn_write() && invitation.accept());
+            assert!(rendezvous.awaits_drawn_write() && invitation.accept(&race.first));
             invitation
         });
         assert!(rival.is_some() && !rendezvous.awaits_drawn_write());

@@ -5,11 +5,12 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use ordeal_calls::Gate;
-use ordeal_core::{Cluster, EventKind, Schedule, StreamTap, Topology, Wiretap};
-use tokio::sync::{OnceCell, watch};
+use ordeal_core::{Cluster, EventKind, RunEvent, Schedule, StreamTap, Topology, Wiretap};
+use tokio::sync::{Mutex, OnceCell, RwLock, watch};
 use tokio::time::{Instant, sleep};
 
 use super::rendezvous::Rival;
+use super::schedules::Schedules;
 use crate::cluster::{Handle, LocalCluster};
 
 /// Before the first race, the calls of earlier requests get this long to end, and then all calls count as background.
@@ -22,6 +23,7 @@ const SILENCE: Duration = Duration::from_millis(100);
 /// No request is held for longer than this and the usual time of the other.
 const HOLD_MAX: Duration = Duration::from_secs(1);
 const POLL: Duration = Duration::from_millis(1);
+const DONE_POLL: Duration = Duration::from_millis(50);
 
 #[derive(Default)]
 pub(crate) struct Steering {
@@ -29,6 +31,10 @@ pub(crate) struct Steering {
     /// The cluster whose switch keeps the held calls, if Ordeal has started the system.
     cluster: OnceLock<Weak<LocalCluster>>,
     has_listened: OnceCell<()>,
+    /// A schedule has it alone, and all other operations share it.
+    pub(super) floor: RwLock<()>,
+    /// It is there while the races of the ordinary load are steered. The race in progress holds its lock.
+    pub(super) schedules: Mutex<Option<Schedules>>,
 }
 
 /// Shows the gate the connections to the nodes without clients, unless they come from the same role.
@@ -59,8 +65,23 @@ impl Steering {
         }
     }
 
-    /// Prepares a race, before its first write is sent.
-    pub(super) async fn arm(&self, key: &str, call: Option<usize>) {
+    /// Steers the races of the running load until their schedules are tried, or `limit` ends. Returns their count.
+    pub(crate) async fn explore(&self, limit: impl Future) -> RunEvent {
+        *self.schedules.lock().await = Some(Schedules::default());
+        let done = async {
+            while !self.schedules.lock().await.as_ref().is_some_and(Schedules::is_done) {
+                sleep(DONE_POLL).await;
+            }
+        };
+        tokio::select! {
+            () = done => {}
+            _ = limit => {}
+        }
+        self.schedules.lock().await.take().unwrap_or_default().summary()
+    }
+
+    /// Learns the calls that belong to no request, once. No operation may be running.
+    pub(super) async fn listen(&self) {
         let listen = || async {
             sleep(SETTLING).await;
             self.gate.listen(true);
@@ -68,18 +89,18 @@ impl Steering {
             self.gate.listen(false);
         };
         self.has_listened.get_or_init(listen).await;
-        self.gate.arm(key, call);
     }
 
-    /// Runs beside the first write, whose end `first` shows, and returns when both have ended. The schedule lacks its key
-    /// and its call. `usual`: how long the second takes alone.
+    /// Runs beside the first write, whose end `first` shows, and returns when both have ended. `usual`: how long the
+    /// second takes alone.
     pub(super) async fn play(
         &self,
-        mut first: watch::Receiver<Option<EventKind>>,
+        first: watch::Receiver<Option<EventKind>>,
         mut second: Rival,
         usual: Duration,
     ) -> Schedule {
-        while !self.gate.is_holding() && first.borrow().is_none() {
+        let is_first_running = || first.borrow().is_none();
+        while !self.gate.is_holding() && is_first_running() {
             sleep(POLL).await;
         }
         let held = Instant::now();
@@ -89,8 +110,9 @@ impl Steering {
         }
         self.gate.admit_second();
         second.start();
-        let waits = || self.gate.is_second_waiting(SILENCE + 2 * usual) || held.elapsed() >= HOLD_MAX + usual;
-        while self.gate.is_holding() && second.is_running() && !waits() {
+        let waits =
+            |since: Instant| self.gate.is_waiting(SILENCE + 2 * usual) || since.elapsed() >= HOLD_MAX + usual;
+        while is_held && second.is_running() && !waits(held) {
             sleep(POLL).await;
         }
         let has_succeeded = *first.borrow() == Some(EventKind::Ok);
@@ -98,18 +120,24 @@ impl Steering {
             self.gate.disown();
         }
         let held_ms = (is_held && !has_succeeded).then(|| held.elapsed().as_millis() as u64);
-        if is_held {
-            self.release(second.is_running());
+        let is_second_held = is_held && self.gate.release_first(second.is_running());
+        self.deliver();
+        if is_second_held {
+            let released = Instant::now();
+            while is_first_running() && !waits(released) {
+                sleep(POLL).await;
+            }
+            self.gate.release_second(is_first_running());
+            self.deliver();
         }
-        _ = first.wait_for(Option::is_some).await;
-        while second.is_running() {
+        while is_first_running() || second.is_running() {
             sleep(POLL).await;
         }
-        Schedule { held_ms, calls: self.gate.finish(), ..Schedule::default() }
+        Schedule { held_ms, ..self.gate.finish() }
     }
 
-    fn release(&self, is_second_running: bool) {
-        self.gate.release(is_second_running);
+    /// Lets the switch pass on what the gate no longer holds.
+    fn deliver(&self) {
         let cluster = self.cluster.get().and_then(Weak::upgrade).map(Handle::new);
         if let Some(switch) = cluster.as_ref().and_then(|cluster| cluster.fabric().switch()) {
             switch.release();

@@ -1,18 +1,18 @@
 //! Workers take operations from the generator, run them, and record their invocations and completions.
 
+mod turns;
+
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::{
-    Ask, ErrorKind, Event, EventKind, HttpStatus, Next, Op, Outcome, Process, Race, RaceOffset, RunEvent,
-    Schedule, Turn, upset_nodes,
+    Ask, ErrorKind, Event, EventKind, HttpStatus, Next, Op, Outcome, Process, Turn, upset_nodes,
 };
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
-use super::rendezvous::Invitation;
 use super::{Clients, Connection, Source, answer, is_unanswered, no_answer, shortened};
 use crate::RunError;
 use crate::operations::ObservedOperation;
@@ -22,10 +22,6 @@ use crate::pause::wait_until;
 const GENERATOR_POLL: Duration = Duration::from_millis(5);
 /// After an interrupt, an open operation has this long. It is the default timeout, so only longer ones are cut.
 const INTERRUPT_GRACE: Duration = Duration::from_secs(2);
-/// Timers are no finer than this, so a shorter delay of a race's second write is left out.
-const DELAY_MIN: Duration = Duration::from_millis(1);
-/// The most operations that a worker draws in search of the second write of a race.
-const DRAWS_MAX: usize = 4;
 /// A worker waits for its turn at an overloaded system for at most this many timeouts.
 const TURN_TIMEOUTS: u32 = 8;
 
@@ -262,81 +258,17 @@ impl<'a> Worker<'a> {
         self.send(op).await
     }
 
-    async fn take_turn(&mut self, turn: Turn) -> Result<(), RunError> {
-        let (Turn::Alone(op) | Turn::Race(Race { first: op, .. })) = &turn;
-        self.source.adopt(self.ask(), op);
-        match turn {
-            Turn::Alone(op) => self.send(&op).await,
-            Turn::Race(race) => self.send_first(race).await,
-        }
-    }
-
-    async fn send_first(&mut self, race: Race) -> Result<(), RunError> {
-        let usual = Duration::from_millis(self.clients.adaptation().latency_ms);
-        let rival =
-            self.source.rendezvous.invite(self.ask(), &race, self.latency.unwrap_or_default(), usual).await;
-        let Some(rival) = rival else { return self.send(&race.first).await };
-        let clients = self.clients;
-        let (RaceOffset::AtCall { call, usual }, Some(steering)) = (race.offset, &clients.steering) else {
-            self.send(&race.first).await?;
-            rival.finish().await;
-            return Ok(());
-        };
-        let key = race.first.key.as_ref().map(ToString::to_string).unwrap_or_default();
-        steering.arm(&key, call).await;
-        let (end, ended) = watch::channel(None);
-        let first = async {
-            let kind = self.invoke(&race.first).await.map(|ended| ended.kind);
-            end.send_replace(Some(*kind.as_ref().unwrap_or(&EventKind::Info)));
-            kind
-        };
-        let (sent, schedule) = tokio::join!(first, steering.play(ended, rival, usual));
-        sent?;
-        let event = RunEvent::Steered(Schedule { key, call, ..schedule }).at(clients.journal.now());
-        self.source.observe(&event);
-        Ok(clients.journal.record(event).await?)
-    }
-
-    async fn send_second(&mut self, mut invitation: Invitation) -> Result<(), RunError> {
-        let write = match invitation.write.take() {
-            Some(given) if invitation.accept() => {
-                self.source.adopt(self.ask(), &given);
-                given
-            }
-            Some(_) => return Ok(()),
-            None => {
-                let Some(drawn) = self.draw_write(&invitation).await? else { return Ok(()) };
-                // It is sent in any case, because the generator relies on that.
-                invitation.accept();
-                drawn
-            }
-        };
-        if let Some(start) = invitation.start.take() {
-            _ = start.await;
-        }
-        if invitation.delay >= DELAY_MIN {
-            tokio::time::sleep(invitation.delay).await;
-        }
-        self.send(&write).await
-    }
-
-    /// The generator's next write, if it comes soon. The reads before it are sent.
-    async fn draw_write(&mut self, invitation: &Invitation) -> Result<Option<Op>, RunError> {
-        for _ in (0..DRAWS_MAX).take_while(|_| invitation.is_open()) {
-            let Next::Op(op) = self.source.next(self.ask()) else { break };
-            if self.clients.is_held_back(&op) {
-                break;
-            }
-            if self.clients.workload.is_write(&op.f, &op.value) {
-                return Ok(Some(op));
-            }
-            self.send(&op).await?;
-        }
-        Ok(None)
-    }
-
-    /// Runs an operation of the load. After a successful write, the worker takes part in races.
+    /// Runs an operation of the load, once no schedule is in progress.
     async fn send(&mut self, op: &Op) -> Result<(), RunError> {
+        let _floor = match &self.clients.steering {
+            Some(steering) => Some(steering.floor.read().await),
+            None => None,
+        };
+        self.send_now(op).await
+    }
+
+    /// After a successful write, the worker takes part in races.
+    async fn send_now(&mut self, op: &Op) -> Result<(), RunError> {
         let begun = Instant::now();
         if self.invoke(op).await?.kind == EventKind::Ok && self.clients.workload.is_write(&op.f, &op.value) {
             self.latency = Some(begun.elapsed());

@@ -22,7 +22,7 @@ use crate::requests::trial::{Exchange, Purpose, Sequence, Trial, Trials};
 /// Each order is replayed this often, over a second, before a fault is blamed. A field may have few possible values.
 const REPLAYS_MIN: usize = 4;
 /// So many keys must show what needs a fault.
-const KEYS_MIN: usize = 2;
+pub(in crate::requests) const KEYS_MIN: usize = 2;
 /// A fault may still cause errors for this long after its healing.
 const AFTERMATH_NS: u64 = 5_000_000_000;
 
@@ -141,7 +141,7 @@ impl<'t> Analysis<'t> {
             let suspect = &self.suspects[at];
             (
                 suspect.is_weak,
-                !suspect.case.trial.was_held(),
+                !suspect.case.trial.was_held() && suspect.case.trial.interruption().is_none(),
                 !statements::has_outdated_read(suspect.case.trial),
                 suspect.age_ns,
                 suspect.case.writes.len() > 2,

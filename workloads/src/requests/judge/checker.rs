@@ -27,12 +27,12 @@ use super::schedules::{Schedules, has_turns};
 use super::script::{Address, Script};
 use super::spec::Specification;
 use super::suspect::{Flaw, Suspect, Symptom};
-use super::{statements, words};
+use super::{commits, statements, words};
 use crate::http::local_host;
 use crate::requests::answer::Received;
 use crate::requests::file::{Kind, RequestFile};
-use crate::requests::terms::Terms;
-use crate::requests::trial::{Exchange, Invocation, Purpose, Trials, is_failure};
+use crate::requests::terms::{LOSE_RESPONSE, Terms};
+use crate::requests::trial::{Exchange, Invocation, Purpose, Trial, Trials, is_failure};
 
 pub(in crate::requests) struct RequestChecker {
     pub(in crate::requests) file: Arc<RequestFile>,
@@ -86,12 +86,14 @@ impl Intake for Observed<'_> {
         let spec = Specification::of(&checker.file, &trials);
         let analysis = Analysis::of(&spec, &trials, &checker.terms);
         let windows = Timeline::of(&events).faults;
-        let faults = Vec::from_iter(windows.iter().map(|it| (it.from_ns, it.to_ns)));
+        let interruptions = trials.all.iter().filter_map(Trial::interruption);
+        let mut faults = Vec::from_iter(interruptions.map(|(_, write)| (write.began_ns, write.ended_ns)));
+        faults.extend(windows.iter().map(|it| (it.from_ns, it.to_ns)));
         let conclusion = analysis.conclude(&faults);
         let given = checker.terms.url.clone().map(|url| Address { url, host: None });
         let address = given.or_else(|| events.iter().find_map(first_node)).unwrap_or_default();
         let limits = limits::tallies(&checker.file, &trials);
-        Report { analysis: &analysis, conclusion, limits, windows, address }.finding()
+        Report { analysis: &analysis, conclusion, limits, windows, faults, address }.finding()
     }
 }
 
@@ -107,6 +109,8 @@ struct Report<'a, 't> {
     conclusion: Conclusion<'a, 't>,
     limits: Vec<Tally<'t>>,
     windows: Vec<FaultWindow>,
+    /// From when to when each of those lasted, and each fault at a commit.
+    faults: Vec<(u64, u64)>,
     address: Address,
 }
 
@@ -141,7 +145,10 @@ impl<'t> Report<'_, 't> {
             Finding::new(NAME, Verdict::Unknown, doubt)
         } else {
             let keys = count(self.cases().count(), "key");
-            notes.splice(..0, pairs.worth().into_iter().chain(self.steered()));
+            notes.splice(
+                ..0,
+                pairs.worth().into_iter().chain(self.steered()).chain(commits::count(self.analysis)),
+            );
             Finding::new(NAME, Verdict::Valid, format!("an order of its requests explains each of {keys}"))
         };
         let finding = self.with_pairs(self.with_chances(finding, pairs.all_races()), &pairs, notes);
@@ -208,6 +215,7 @@ impl<'t> Report<'_, 't> {
                 .push(format!("The same statements raced as in {}.", words::pair(spec.file, alike.pair()))),
             None => lines.extend(statements::lines(spec.file, case.trial)),
         }
+        lines.extend(commits::cause(spec.file, case.trial));
         lines.push(words::recurrence(spec, violation));
         let mut cited = Vec::from_iter(&case.trial.writes);
         match &example.symptom {
@@ -287,7 +295,7 @@ impl<'t> Report<'_, 't> {
         if !file.requests.iter().any(|it| it.kind == Kind::Write && it.may_repeat()) {
             finding = finding.not_tested(&ONCE, "no write has a {{request_id}}");
         }
-        let Some(last_ns) = self.windows.iter().map(|it| it.from_ns).max() else {
+        let Some(last_ns) = self.faults.iter().map(|(from_ns, _)| *from_ns).max() else {
             let why = match terms.url {
                 Some(_) => {
                     "faults need a service that Ordeal starts; give `--target` with its Compose file or manifest in place of `--url`"
@@ -302,9 +310,10 @@ impl<'t> Report<'_, 't> {
             reread.contains(&case.trial.key)
                 && due.any(|it| it.ended_ns < last_ns && spec.is_lasting(it.step.request))
         };
-        finding
-            .tested(&DURABLE, self.cases().filter(is_exposed).count())
-            .tested(&WHOLE, self.interrupted().count())
+        finding.tested(&DURABLE, self.cases().filter(is_exposed).count()).tested(
+            &WHOLE,
+            self.interrupted().count().max(self.cases().filter_map(|it| it.trial.interruption()).count()),
+        )
     }
 
     /// How many schedules were tried, if any.
@@ -322,7 +331,7 @@ impl<'t> Report<'_, 't> {
     /// The requests of races without a hold that have ended before the first fault.
     fn calm_writes(&self) -> impl Iterator<Item = &Exchange> {
         let writes = self.cases().filter(|case| !case.trial.was_held()).flat_map(|case| &case.trial.writes);
-        writes.filter(|it| self.windows.iter().all(|window| it.ended_ns < window.from_ns))
+        writes.filter(|it| self.faults.iter().all(|(from_ns, _)| it.ended_ns < *from_ns))
     }
 
     /// The writes that got no decision.
@@ -381,9 +390,12 @@ impl<'t> Report<'_, 't> {
         if let Some(known) = pairs.named(Outcome::Known) {
             left_out.push(format!("races of {known} (accepted by `--known`)"));
         }
-        left_out.extend(
-            self.spared("kill", "a kill").into_iter().chain(self.spared("lose-response", "a lost response")),
-        );
+        if self.analysis.terms.interrupts_commits {
+            left_out.extend(commits::spared(self.analysis));
+        } else {
+            left_out.extend(self.spared("kill", "a kill"));
+            left_out.extend(self.spared(LOSE_RESPONSE, "a lost response"));
+        }
         Finding { table: pairs.table(), ..finding }
             .with_remarks(Remark::Note, notes)
             .with_remarks(Remark::LeftOut, left_out)

@@ -2,21 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::CallEffect;
+use ordeal_core::{CallEffect, HoldRank, holds_of};
 
 use super::spec::Specification;
 use crate::requests::file::Kind;
 use crate::requests::trial::{Hold, Purpose, RequestStep, Sequence, Trial, Trials};
-
-/// How likely a hold at a call is to show a race, the likeliest first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::requests) enum Rank {
-    /// The request has read what it needs.
-    FirstChange,
-    /// It may have given up a lock of its own too early.
-    Commit,
-    Other,
-}
 
 pub(in crate::requests) struct Schedules<'t> {
     spec: &'t Specification<'t>,
@@ -32,7 +22,7 @@ impl<'t> Schedules<'t> {
         for trial in trials.of_purpose(Purpose::Load) {
             let (Some(schedule), Some(hold)) = (&trial.schedule, trial.hold()) else { continue };
             let race = without_later_writes(&trial.scenario());
-            let own = Vec::from_iter(schedule.calls_of_first().map(|at| schedule.calls[at].effect));
+            let own = schedule.effects_of_first();
             let known = schedules.calls.entry((race.lead.clone(), hold.first)).or_default();
             if own.len() > known.len() {
                 *known = own;
@@ -43,7 +33,7 @@ impl<'t> Schedules<'t> {
     }
 
     /// The holds of this request in this race.
-    pub(in crate::requests) fn holds(&self, race: &Sequence, first: RequestStep) -> Vec<(Rank, Hold)> {
+    pub(in crate::requests) fn holds(&self, race: &Sequence, first: RequestStep) -> Vec<(HoldRank, Hold)> {
         let mut of_request =
             self.calls.iter().filter(|((_, step), _)| step.request == first.request).peekable();
         let may_change =
@@ -51,12 +41,25 @@ impl<'t> Schedules<'t> {
         let calls = self.calls.get(&(race.lead.clone(), first)).map_or(&[][..], Vec::as_slice);
         // Most stores let a read see a part of a write, so only what a read changes is worth a hold.
         let has_read = race.pair().iter().any(|&request| self.spec.file.requests[request].kind == Kind::Read);
-        let wanted = later_ranks(calls).filter(|(_, rank)| !has_read || *rank != Rank::Other);
-        let mut holds = Vec::from_iter(wanted.map(|(call, rank)| (rank, Hold { first, call: Some(call) })));
-        if may_change {
-            holds.push((Rank::FirstChange, Hold { first, call: None }));
+        let is_wanted = |(rank, _): &(HoldRank, _)| match rank {
+            HoldRank::FirstChange => may_change,
+            HoldRank::Commit => true,
+            HoldRank::Other => !has_read,
+        };
+        holds_of(calls).filter(is_wanted).map(|(rank, call)| (rank, Hold { first, call })).collect()
+    }
+
+    /// For each write that has made a commit, the sequence in which it has made the most, and their number.
+    pub(in crate::requests) fn commits(&self) -> Vec<(Sequence, usize)> {
+        let mut most = BTreeMap::<usize, (Sequence, usize)>::new();
+        for ((lead, write), calls) in &self.calls {
+            let count = calls.iter().filter(|effect| effect.commits()).count();
+            let is_write = self.spec.file.requests[write.request].kind == Kind::Write;
+            if is_write && count > most.get(&write.request).map_or(0, |(_, known)| *known) {
+                most.insert(write.request, (Sequence { lead: lead.clone(), writes: vec![*write] }, count));
+            }
         }
-        holds
+        most.into_values().collect()
     }
 
     pub(in crate::requests) fn is_tried(&self, race: &Sequence, hold: Hold) -> bool {
@@ -79,32 +82,4 @@ pub(super) fn has_turns(trial: &Trial) -> bool {
 
 pub(in crate::requests) fn without_later_writes(race: &Sequence) -> Sequence {
     Sequence { lead: race.lead.clone(), writes: race.writes[..race.racing()].to_vec() }
-}
-
-/// The ranks of all calls but the first change.
-fn later_ranks(calls: &[CallEffect]) -> impl Iterator<Item = (usize, Rank)> {
-    let first_change = calls.iter().position(|effect| effect.writes());
-    let others = calls.iter().enumerate().filter(move |(call, _)| Some(*call) != first_change);
-    others.map(|(call, effect)| match effect {
-        CallEffect::Commit | CallEffect::Write => (call, Rank::Commit),
-        CallEffect::Read | CallEffect::Lock | CallEffect::Change => (call, Rank::Other),
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use CallEffect::{Change, Commit, Lock, Read, Write};
-
-    use super::*;
-
-    #[test]
-    fn after_the_first_change_the_commits_are_the_likeliest_calls() {
-        let of = |calls| Vec::from_iter(later_ranks(calls));
-        assert_eq!(
-            of(&[Lock, Change, Change, Commit]),
-            [(0, Rank::Other), (2, Rank::Other), (3, Rank::Commit)]
-        );
-        assert_eq!(of(&[Write, Write]), [(1, Rank::Commit)]);
-        assert_eq!(of(&[Read]), [(0, Rank::Other)]);
-    }
 }

@@ -6,7 +6,9 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use ordeal_core::{Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Race, Rng, Turn, URL_TARGET};
+use ordeal_core::{
+    Ask, Event, EventKind, Generator, Interruption, Key, Next, Op, Plan, Race, Rng, Turn, URL_TARGET,
+};
 use ordeal_os::mutex::lock;
 use serde_json::{Value, json};
 
@@ -29,6 +31,7 @@ const NOTICEABLE_WAIT: Duration = Duration::from_millis(200);
 pub(super) enum Action {
     Send(usize, Role, RequestStep),
     Race(usize, [RequestStep; 2], Aim),
+    Interrupt(usize, RequestStep, Interruption),
     Wait(Duration),
 }
 
@@ -80,7 +83,9 @@ impl Job {
     fn place_if_ready(&mut self, now: Instant) -> Option<usize> {
         while self.open == 0 && self.ready <= now {
             match *self.actions.front()? {
-                Action::Send(place, ..) | Action::Race(place, ..) => return Some(place),
+                Action::Send(place, ..) | Action::Race(place, ..) | Action::Interrupt(place, ..) => {
+                    return Some(place);
+                }
                 Action::Wait(time) => self.ready = now + time,
             }
             self.actions.pop_front();
@@ -144,8 +149,8 @@ pub(in crate::requests) struct Jobs {
     races: Option<Races>,
     /// The request that each client has in progress.
     open: HashMap<u64, Invocation>,
-    /// The race of the write that was given out last.
-    race: Option<Race>,
+    /// The turn of the write that was given out last, if it is not an ordinary one.
+    turn: Option<Turn>,
     /// How long a key waits after the status 202.
     deferral: Duration,
     places: usize,
@@ -172,7 +177,7 @@ impl Jobs {
             overlap: Overlap::Any,
             races: None,
             open: HashMap::new(),
-            race: None,
+            turn: None,
             deferral: Duration::ZERO,
             places: plan.all_nodes().max(1),
             used_places: plan.all_nodes().min(plan.concurrency).max(1),
@@ -241,7 +246,10 @@ impl Jobs {
             actions.push(Action::Race(place, [*first, *second], aim));
             alone = later;
         }
-        actions.extend(alone.iter().map(|&step| Action::Send(place, Role::Write, step)));
+        actions.extend(alone.iter().map(|&step| match aim {
+            Aim::Interrupt(fault) => Action::Interrupt(place, step, fault),
+            _ => Action::Send(place, Role::Write, step),
+        }));
         actions.extend(reads(&self.session, reader, Role::Early));
         self.jobs.push_back(Job::new(self.session.fresh_key(), purpose, actions).with_pause(aim));
         true
@@ -252,6 +260,9 @@ impl Jobs {
         let op = match self.jobs[at].actions.pop_front()? {
             Action::Send(_, role, step) => self.op(at, role, step),
             Action::Race(_, steps, aim) => self.prepare_race(at, steps, aim),
+            Action::Interrupt(_, step, fault) => self
+                .op(at, Role::Write, step)
+                .inspect(|op| self.turn = Some(Turn::Interrupted(op.clone(), fault))),
             Action::Wait(_) => None,
         };
         if op.is_none() && self.jobs[at].actions.is_empty() {
@@ -269,7 +280,7 @@ impl Jobs {
         let write = if is_read { second.clone() } else { first.clone() };
         let same_node =
             if let Aim::Repeat(Placement { same_node, .. }) = aim { same_node } else { self.rng.chance(0.5) };
-        self.race = Some(Race { first, second: Some(second), same_node, offset });
+        self.turn = Some(Turn::Race(Race { first, second: Some(second), same_node, offset }));
         Some(write)
     }
 
@@ -307,7 +318,7 @@ impl Jobs {
 
 impl Generator for Jobs {
     fn next(&mut self, ask: Ask) -> Next {
-        self.race = None;
+        self.turn = None;
         let place = ask.thread % self.places;
         while self.source.as_ref().is_some_and(|source| !source.is_out_of_time()) && !self.has_lost_service()
         {
@@ -335,7 +346,7 @@ impl Generator for Jobs {
     }
 
     fn arrange(&mut self, _ask: Ask, _write: &Op) -> Option<Vec<Turn>> {
-        Some(vec![Turn::Race(self.race.take()?)])
+        Some(vec![self.turn.take()?])
     }
 
     fn adopt(&mut self, ask: Ask, op: &Op) {

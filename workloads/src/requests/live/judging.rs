@@ -1,11 +1,13 @@
 //! What a run sends after the healing: the reads of all keys, and the evidence that the analysis lacks.
 //!
-//! Before the load, it steers the races. If faults follow, it also times them, and sends the same evidence for both.
+//! Before the load, it steers the races. If faults follow, it also times them, sends the same evidence for both,
+//! and gives each write the faults at its commits.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::commits;
 use super::jobs::{Action, Batch, BatchSource, Job, reads};
 use super::replays::{Preparation, RETRY_PAUSE, Replays, SPARE_ATTEMPTS, with_controls};
 use super::steering::Steering;
@@ -53,6 +55,8 @@ enum Stage {
     Tours,
     /// Sends what the analysis lacks.
     Evidence,
+    /// The writes have met the faults at their commits. That is last, because it may leave a lock or a broken pool.
+    Interrupted,
 }
 
 pub(super) struct Judging {
@@ -62,6 +66,7 @@ pub(super) struct Judging {
     terms: Terms,
     deadline: Instant,
     has_probed: bool,
+    interrupts_commits: bool,
     read_attempts: BTreeMap<String, usize>,
     /// The keys that were read last, and how often they have been read again since.
     restless: (BTreeSet<String>, usize),
@@ -78,7 +83,7 @@ impl BatchSource for Judging {
         let Some(Preparation { scenarios, tours, probe }) = preparation.get() else { return Ok(None) };
         let file = Arc::clone(&self.replays.session.file);
         let spec = Specification::of(&file, trials);
-        Ok(match self.stage {
+        let batch = match self.stage {
             Stage::Steering => self.steering.next(&spec, trials, scenarios).or_else(|| {
                 self.stage = Stage::Races;
                 self.deadline += self.steering.begun.elapsed();
@@ -111,7 +116,9 @@ impl BatchSource for Judging {
                 let analysis = Analysis::of(&spec, trials, &terms);
                 self.serve(&analysis).or_else(|| self.top_up(&analysis, scenarios))
             }),
-        })
+            Stage::Interrupted => None,
+        };
+        Ok(batch.or_else(|| self.interrupt(&spec, trials)))
     }
 
     fn is_out_of_time(&self) -> bool {
@@ -128,6 +135,7 @@ impl Judging {
             terms,
             deadline: deadline(trials),
             has_probed: false,
+            interrupts_commits: false,
             read_attempts: BTreeMap::new(),
             restless: Default::default(),
             served: BTreeMap::new(),
@@ -139,7 +147,18 @@ impl Judging {
     /// Races first, and leaves out the steps that look at what the load and its faults have left.
     pub(super) fn without_load(self) -> Self {
         let stage = if self.terms.steers { Stage::Steering } else { Stage::Races };
-        Judging { stage, deadline: self.deadline + RACING_TIME, ..self }
+        let interrupts_commits = self.terms.interrupts_commits;
+        Judging { stage, interrupts_commits, deadline: self.deadline + RACING_TIME, ..self }
+    }
+
+    /// The faults at commits, once, if they are due.
+    fn interrupt(&mut self, spec: &Specification<'_>, trials: &Trials) -> Option<Batch> {
+        if !std::mem::take(&mut self.interrupts_commits) {
+            return None;
+        }
+        self.stage = Stage::Interrupted;
+        self.deadline = Instant::now() + 2 * commits::TIME;
+        Some(commits::batch(spec, trials))
     }
 
     /// `None` if the service does not recover, because its replays would be no specification.

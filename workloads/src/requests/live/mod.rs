@@ -1,6 +1,7 @@
 //! The part that talks to the service: what is sent when, and with which values.
 
 pub(super) mod client;
+mod commits;
 pub(super) mod jobs;
 mod judging;
 mod learning;

@@ -4,12 +4,14 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use ordeal_core::HoldRank;
+
 use super::jobs::Batch;
 use super::timing::Aim;
 use crate::requests::file::Kind;
 use crate::requests::judge::evidence::Placement;
 use crate::requests::judge::pairs::is_contested;
-use crate::requests::judge::schedules::{Rank, Schedules, without_later_writes};
+use crate::requests::judge::schedules::{Schedules, without_later_writes};
 use crate::requests::judge::spec::Specification;
 use crate::requests::trial::{Hold, Purpose, RequestStep, Sequence, Trials};
 
@@ -50,7 +52,7 @@ impl Steering {
         open.retain(|(_, schedule)| self.attempts.get(schedule).is_none_or(|count| *count < ATTEMPTS));
         let rank = open.iter().map(|(rank, _)| *rank).min()?;
         if self.keys == 0
-            || self.begun.elapsed() >= if rank == Rank::Other { OTHERS_TIME } else { LIKELY_TIME }
+            || self.begun.elapsed() >= if rank == HoldRank::Other { OTHERS_TIME } else { LIKELY_TIME }
         {
             return None;
         }

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::time::{Duration, Instant};
 
-use ordeal_core::{RaceOffset, Rng};
+use ordeal_core::{Interruption, RaceOffset, Rng};
 
 use crate::requests::judge::evidence::Placement;
 use crate::requests::trial::{Hold, RequestStep, Trials};
@@ -24,6 +24,8 @@ pub(super) enum Aim {
     Repeat(Placement),
     /// The quicker request begins in the first half of the slower one.
     Overlap,
+    /// It has only one write, which meets this fault.
+    Interrupt(Interruption),
 }
 
 /// Orders the requests of a race, and returns how much later the second is sent. Some races begin together, some end

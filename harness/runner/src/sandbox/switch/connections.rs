@@ -163,6 +163,8 @@ impl Connections {
         for connection in self.known.values_mut() {
             connection.marks.remove(&id);
             connection.is_of_openers.remove(&id);
+            let stays_held =
+                id == WIRETAP && connection.tapped.as_ref().is_some_and(|it| it.tap.stays_held());
             match &mut connection.state {
                 State::Silent(by) if *by == id => {
                     connection.state = State::Lost;
@@ -170,7 +172,7 @@ impl Connections {
                     let clients = connection.sides.iter().position(|side| side.end == End::Clients);
                     self.outbox.extend(clients.map(|side| connection.reset_for(side, None)));
                 }
-                State::Held(by, frames) if *by == id => {
+                State::Held(by, frames) if *by == id && !stays_held => {
                     released.append(frames);
                     connection.state = State::Passing;
                 }

@@ -7,9 +7,9 @@ use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
-use ordeal_calls::{Access, CallAnswer, Decoder, Label, is_read_method};
+use ordeal_calls::{Access, CallAnswer, CallObserver, Label, gated, is_read_method};
 use ordeal_core::suite::CallFault;
-use ordeal_core::{Handling, Party, StreamTap, Wiretap};
+use ordeal_core::{StreamTap, Wiretap};
 use ordeal_os::mutex::lock;
 use ordeal_test_decisions::ServiceCall;
 use tokio::time::Instant;
@@ -67,11 +67,10 @@ impl fmt::Debug for Tracer {
 
 impl Wiretap for Tracer {
     fn opened(&self, caller: usize, callee: usize) -> Option<Box<dyn StreamTap>> {
-        Some(Box::new(TracedConnection {
+        Some(gated(TracedConnection {
             tracer: self.clone(),
             caller,
             callee,
-            decoder: Decoder::default(),
             suite_writes_seen: self.suite_writes(),
             unanswered_label: None,
             pending: None,
@@ -85,7 +84,6 @@ struct TracedConnection {
     tracer: Tracer,
     caller: usize,
     callee: usize,
-    decoder: Decoder,
     /// The tracer's count when the connection last carried an answer, or anything from the caller.
     suite_writes_seen: u64,
     /// The label of the last call, until that has an answer. It may be older than the repetition.
@@ -99,36 +97,79 @@ struct TracedConnection {
 struct PendingCall {
     repetition: Weak<RepetitionState>,
     index: usize,
-    /// The fault that is injected when the answer comes.
-    fault_at_answer: Option<CallFault>,
+    /// Whether a fault is due when the answer comes.
+    has_fault: bool,
 }
 
-impl fmt::Debug for TracedConnection {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        (self.caller, self.callee).fmt(out)
-    }
-}
-
-impl StreamTap for TracedConnection {
-    fn sent(&mut self, by: Party, bytes: &[u8]) -> Handling {
+impl CallObserver for TracedConnection {
+    /// The suite has sent a write since the connection was last used.
+    fn follows_pause(&mut self) -> bool {
         let suite_writes = self.tracer.suite_writes();
-        let follows_write = suite_writes != self.suite_writes_seen;
-        let fault = match by {
-            Party::Caller => {
-                self.suite_writes_seen = suite_writes;
-                self.decoder.caller_sent(bytes, follows_write).and_then(|label| self.on_call(label))
-            }
-            Party::Callee => {
-                let Some(answer) = self.decoder.callee_sent(bytes) else { return Handling::Pass };
-                self.suite_writes_seen = suite_writes;
-                self.on_answer(answer, follows_write)
-            }
+        std::mem::replace(&mut self.suite_writes_seen, suite_writes) != suite_writes
+    }
+
+    fn on_call(&mut self, label: Label, _bytes: &[u8]) -> Option<CallFault> {
+        self.unanswered_label = Some(label.clone());
+        let earlier = self.take_pending();
+        let shape = label.shape;
+        let Some(state) = self.tracer.repetition() else {
+            self.note_routine(shape);
+            return None;
         };
-        match fault {
-            None => Handling::Pass,
-            Some(CallFault::Fail | CallFault::LoseResponse) => Handling::Reset,
-            Some(CallFault::Hold | CallFault::Silence | CallFault::KillCaller) => Handling::Hold,
+        let observations = &mut *state.observations();
+        let index = self.record(&state, observations, label, None)?;
+        if !observations.call_log.calls[index].is_awaited {
+            self.note_routine(shape);
         }
+        let fault = if count_failing_retry(observations, index) {
+            Some(CallFault::Fail)
+        } else {
+            match_script(&state, observations, index)
+        };
+        let has_fault = fault.is_some_and(CallFault::awaits_answer);
+        let pending = match earlier {
+            // In a pipeline, the next answer is that of an earlier call.
+            Some(earlier) if earlier.has_fault => earlier,
+            _ => PendingCall { repetition: Arc::downgrade(&state), index, has_fault },
+        };
+        observations.call_log.unanswered.insert(pending.index, self.callee);
+        self.pending = Some(pending);
+        if has_fault { fault } else { self.inject(&state, observations, index, fault?) }
+    }
+
+    /// What a worker gets after it has waited for a write of the suite is a delivery, which is a call of its own.
+    fn on_answer(&mut self, answer: CallAnswer, due: Option<CallFault>) -> Option<CallFault> {
+        let follows_write = self.follows_pause();
+        let label = self.unanswered_label.take();
+        let pending = self.take_pending();
+        let state = self.tracer.repetition()?;
+        let observations = &mut *state.observations();
+        let mut is_delivery = follows_write && answer.size > 0;
+        if let Some(PendingCall { index, has_fault, .. }) = pending {
+            let call = observations.call_log.calls.get_mut(index)?;
+            if call.is_awaited || call.parent.is_some() {
+                is_delivery = false;
+            }
+            // The content belongs to the delivery, and not to the call that has waited for it.
+            call.answer = Some(if is_delivery { CallAnswer { size: 0, ..answer } } else { answer });
+            // Only its answer shows whether a poll has found work.
+            let is_poll = observations.call_log.points.is_polling(call, &observations.request_names);
+            let fault =
+                if is_poll { match_script(&state, observations, index) } else { due.filter(|_| has_fault) };
+            if let Some(fault) = fault {
+                return self.inject(&state, observations, index, fault);
+            }
+        }
+        if !is_delivery {
+            return None;
+        }
+        let label = match label {
+            Some(label) => Label { access: Access::Delivery, ..label },
+            None => Label::new("subscription".to_owned(), Access::Delivery, ()),
+        };
+        let index = self.record(&state, observations, label, Some(answer))?;
+        let fault = match_script(&state, observations, index)?;
+        self.inject(&state, observations, index, fault)
     }
 
     fn abandoned(&mut self) {
@@ -156,80 +197,12 @@ impl TracedConnection {
         Some(pending)
     }
 
-    /// Records a call, and returns the fault that the switch is to inject now.
-    fn on_call(&mut self, label: Label) -> Option<CallFault> {
-        self.unanswered_label = Some(label.clone());
-        let earlier = self.take_pending();
-        let shape = label.shape;
-        let Some(state) = self.tracer.repetition() else {
-            self.note_routine(shape);
-            return None;
-        };
-        let observations = &mut *state.observations();
-        let index = self.record(&state, observations, label, None)?;
-        if !observations.call_log.calls[index].is_awaited {
-            self.note_routine(shape);
-        }
-        let fault = if count_failing_retry(observations, index) {
-            Some(CallFault::Fail)
-        } else {
-            match_script(&state, observations, index)
-        };
-        let (fault_now, fault_at_answer) = match fault {
-            Some(CallFault::LoseResponse | CallFault::KillCaller) => (None, fault),
-            _ => (fault, None),
-        };
-        let pending = match earlier {
-            // In a pipeline, the next answer is that of an earlier call.
-            Some(earlier) if earlier.fault_at_answer.is_some() => earlier,
-            _ => PendingCall { repetition: Arc::downgrade(&state), index, fault_at_answer },
-        };
-        observations.call_log.unanswered.insert(pending.index, self.callee);
-        self.pending = Some(pending);
-        self.inject(&state, observations, index, fault_now?)
-    }
-
     fn note_routine(&mut self, shape: u64) {
         // A poll soon comes again, so it does not matter which shapes are forgotten.
         if self.routine_shapes.len() == ROUTINE_SHAPES_MAX {
             self.routine_shapes.clear();
         }
         self.routine_shapes.insert(shape);
-    }
-
-    /// Records an answer, and returns the fault that the switch is to inject now.
-    ///
-    /// What a worker gets after it has waited for a write of the suite is a delivery, which is a call of its own.
-    fn on_answer(&mut self, answer: CallAnswer, follows_write: bool) -> Option<CallFault> {
-        let label = self.unanswered_label.take();
-        let pending = self.take_pending();
-        let state = self.tracer.repetition()?;
-        let observations = &mut *state.observations();
-        let mut is_delivery = follows_write && answer.size > 0;
-        if let Some(PendingCall { index, fault_at_answer, .. }) = pending {
-            let call = observations.call_log.calls.get_mut(index)?;
-            if call.is_awaited || call.parent.is_some() {
-                is_delivery = false;
-            }
-            // The content belongs to the delivery, and not to the call that has waited for it.
-            call.answer = Some(if is_delivery { CallAnswer { size: 0, ..answer } } else { answer });
-            // Only its answer shows whether a poll has found work.
-            let is_poll = observations.call_log.points.is_polling(call, &observations.request_names);
-            let fault = if is_poll { match_script(&state, observations, index) } else { fault_at_answer };
-            if let Some(fault) = fault {
-                return self.inject(&state, observations, index, fault);
-            }
-        }
-        if !is_delivery {
-            return None;
-        }
-        let label = match label {
-            Some(label) => Label { access: Access::Delivery, ..label },
-            None => Label::new("subscription".to_owned(), Access::Delivery, ()),
-        };
-        let index = self.record(&state, observations, label, Some(answer))?;
-        let fault = match_script(&state, observations, index)?;
-        self.inject(&state, observations, index, fault)
     }
 
     /// Adds a call to the log, and returns its index. Returns `None` if the log is full, or a party is no service.
