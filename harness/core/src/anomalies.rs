@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Number, Value};
 
 use crate::suite::{Difference, Sequence};
-use crate::{Key, Message, NoOrder};
+use crate::{HeldRace, Key, Message, NoOrder};
 
 /// One violation, with the operations that show it.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -46,6 +46,8 @@ pub struct Anomaly {
     pub alternatives: Vec<String>,
     /// A script that reproduces it without faults.
     pub script: Option<Script>,
+    /// The steered race that has led to it.
+    pub race: Option<Box<HeldRace>>,
     /// The transactions that have no order.
     pub cycle: Option<Cycle>,
     /// The operations of an object that have no order.
@@ -110,6 +112,14 @@ impl Anomaly {
     /// Whether the operation with this invocation is among those that prove or explain the violation.
     pub fn is_shown_by(&self, invocation: u64) -> bool {
         self.blamed == Some(invocation) || self.proof.as_ref().is_none_or(|proof| proof.contains(&invocation))
+    }
+
+    /// Whether its example has the cited operation with this invocation.
+    pub fn is_in_example(&self, invocation: u64) -> bool {
+        let place = |index: Option<u64>| self.events.iter().position(|cited| Some(*cited) == index);
+        // Of many values with the same flaw, each has its operations, which end with the one to blame.
+        let has_many = self.total.is_some_and(|total| total > 1) && self.blamed.is_some();
+        self.is_shown_by(invocation) && (!has_many || place(Some(invocation)) <= place(self.blamed))
     }
 
     /// The wording of one of its events.

@@ -79,6 +79,7 @@ pub mod speed;
 mod split;
 mod stage_span;
 mod stages;
+mod statements;
 mod step;
 pub mod stored;
 pub mod suite;
@@ -173,6 +174,7 @@ pub use stages::{
     BURST_STAGE, DEPOSED_MS, FAILOVER_STAGE, INTERRUPTED_WRITES_STAGE, POWER_LOSS_STAGE, RANDOM_STAGE,
     StageLeftOut, Stages,
 };
+pub use statements::{HeldRace, NO_STATEMENTS, Statement, StatementMark, schedules_in_words};
 pub use step::{FaultStep, LONG_FAULT_MS};
 pub use stored::verdict::SCRIPT;
 pub use target::{

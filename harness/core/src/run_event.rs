@@ -156,13 +156,13 @@ pub enum RunEvent {
         /// How many more.
         clients: u16,
     },
-    /// A race was steered at the calls to a store.
+    /// A race was steered at the calls to a store. Its operations have ended, and are the last two that were invoked.
     Steered(Schedule),
-    /// The steering has ended.
+    /// A use case or own operations have ended their steered races. Files of requests count theirs in the checker.
     Schedules {
-        /// Tried.
+        /// The number of schedules in which an operation was held.
         tried: usize,
-        /// All.
+        /// The number of all that are known.
         of: usize,
     },
     /// These functions never succeeded, and were answered with status 501. The run has not waited for them.

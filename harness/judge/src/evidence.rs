@@ -5,6 +5,7 @@ mod curl;
 mod divergence;
 mod listing;
 mod quotations;
+mod races;
 #[cfg(test)]
 mod tests;
 
@@ -45,7 +46,8 @@ pub fn mask_operations(history: &mut History) {
 }
 
 /// Restates the violations of a use case in the terms of its contract, adds the commands that send their requests
-/// again, and, if there will be a report, lists operations for its table. `file` must have the cited events.
+/// again and their steered races, and, if there will be a report, lists operations for its table. `file` must have the
+/// cited events.
 pub fn add_evidence(
     path: &Path,
     options: &ReadOptions,
@@ -61,6 +63,8 @@ pub fn add_evidence(
     if let Some(workload) = workload {
         curl::note(workload, judgement, &file.history);
     }
+    races::note_schedules(judgement, &file.history);
+    races::note_races(judgement, &file.history, path, options, &terms);
     if drawn {
         let mut part = listing::part(path, options, judgement, file);
         mask_operations(&mut part);

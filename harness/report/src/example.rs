@@ -1,8 +1,10 @@
 //! The example of a broken rule: all requests that prove it, what is wrong with them, and the faults of that time.
 
+use std::collections::BTreeSet;
+
 use ordeal_core::rules::EarlierFaults;
 use ordeal_core::sorting::sort_by_number;
-use ordeal_core::{Anomaly, EventKind, History, Judgement, Operation};
+use ordeal_core::{Anomaly, EventKind, HeldRace, History, Judgement, Operation};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -32,6 +34,12 @@ pub struct Example {
     pub more_requests: usize,
     /// What is wrong, unless a request has a mark that says so, and what else would explain it.
     pub explanation: Vec<String>,
+    /// The steered race that has led to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub race: Option<Box<HeldRace>>,
+    /// The operations of each race that has broken its rule with the same statements, the held one first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub pairs: Vec<[String; 2]>,
     /// The faults of that time: "during kill n1", "no fault was needed".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub faults: Option<String>,
@@ -66,6 +74,15 @@ enum Disturbance {
     Meanwhile,
 }
 
+/// How much the statements of a steered race tell about a violation, the most first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Steering {
+    Explains,
+    None,
+    /// A fault came first and no read was outdated, so the statements may distract from the cause.
+    Incidental,
+}
+
 /// Makes the examples of a run.
 pub(crate) struct Examples<'j> {
     judged: &'j Judged<'j>,
@@ -82,11 +99,17 @@ impl<'j> Examples<'j> {
         }
     }
 
-    /// The least of these belongs to the simplest example: it has no fault, few requests, and comes early.
+    /// The least of these belongs to the simplest example: it has statements, no fault, few requests, and comes early.
     pub(crate) fn complexity(&self, anomaly: &Anomaly) -> impl Ord + use<> {
         let requests = evidence(&self.known, anomaly, self.judged.history).len();
         let is_short = (1..=SHORT_REQUESTS_MAX).contains(&requests);
-        (!is_short, self.disturbance(anomaly), requests, self.end_ns(anomaly))
+        let disturbance = self.disturbance(anomaly);
+        let steering = match &anomaly.race {
+            Some(race) if race.has_outdated_read() || disturbance == Disturbance::None => Steering::Explains,
+            Some(_) => Steering::Incidental,
+            None => Steering::None,
+        };
+        (steering, !is_short, disturbance, requests, self.end_ns(anomaly))
     }
 
     /// When the violation had happened; `None` if it cites no event.
@@ -109,7 +132,10 @@ impl<'j> Examples<'j> {
         }
     }
 
-    pub(crate) fn example(&self, anomaly: &Anomaly) -> Example {
+    /// `of_rule`: all anomalies that break its rule.
+    pub(crate) fn example(&self, anomaly: &Anomaly, of_rule: &[&Anomaly]) -> Example {
+        let alike = of_rule.iter().filter(|it| have_same_statements(anomaly, it)).flat_map(|it| &it.race);
+        let pairs = BTreeSet::from_iter(alike.map(|race| [race.first.clone(), race.second.clone()]));
         let shown = evidence(&self.known, anomaly, self.judged.history);
         let requests = Vec::from_iter(shown.iter().map(|op| self.request(anomaly, op, &shown)));
         let has_mark = anomaly.mark.is_some() && requests.iter().any(|request| request.wrong.is_some());
@@ -139,6 +165,8 @@ impl<'j> Examples<'j> {
             },
             requests,
             explanation,
+            race: anomaly.race.clone(),
+            pairs: pairs.into_iter().collect(),
             commands: commands
                 .filter_map(|(purpose, command)| Some((purpose.to_owned(), command?)))
                 .collect(),
@@ -220,15 +248,15 @@ impl<'j> Examples<'j> {
     }
 }
 
+/// Whether both come from steered races with one cause.
+pub(crate) fn have_same_statements(one: &Anomaly, other: &Anomaly) -> bool {
+    one.race.as_ref().zip(other.race.as_ref()).is_some_and(|(one, other)| one.is_like(other))
+}
+
 /// The operations that show the violation, in the order of their starts.
 fn evidence<'h>(known: &[Operation<'h>], anomaly: &Anomaly, history: &'h History) -> Vec<Operation<'h>> {
     let mut operations = pairs::cited(known, anomaly, history);
-    operations.retain(|op| anomaly.is_shown_by(op.index()));
-    // Of many values with the same flaw, each has its operations, which end with the one to blame.
-    if anomaly.total.is_some_and(|total| total > 1) && anomaly.blamed.is_some() {
-        let place = |index: Option<u64>| anomaly.events.iter().position(|cited| Some(*cited) == index);
-        operations.retain(|op| place(Some(op.index())) <= place(anomaly.blamed));
-    }
+    operations.retain(|op| anomaly.is_in_example(op.index()));
     sort_by_number(&mut operations, |op| op.call);
     operations
 }

@@ -139,7 +139,8 @@ fn anomalies(judged: &Judged<'_>, finding: &Finding) -> String {
         if anomaly.message.name_place != NamePlace::Title {
             out.extend([&anomaly.name, ": "]);
         }
-        out.extend([&*anomaly.message, "\n"]);
+        let race = crate::statements::lines(anomaly.race.as_deref(), &[]);
+        out.extend([&*anomaly.message.clone().and_lines(race), "\n"]);
         format::cited(judged, anomaly).take(EVENTS).for_each(|event| _ = writeln!(out, "  {event}"));
     }
     out

@@ -51,6 +51,7 @@ mod selection;
 mod sentence;
 mod sequence;
 mod smallest;
+mod statements;
 mod table;
 #[cfg(test)]
 mod testing;

@@ -8,7 +8,7 @@ use ordeal_core::rules::RuleOutcome;
 use crate::campaign::CampaignPage;
 use crate::rule_list::{ListedRule, RuleList, by_reason};
 use crate::rule_text::{REQUEST_COLUMNS, circumstances, label, mark, period_in};
-use crate::{Judged, driver, format, pairs, remarks, sentence, text};
+use crate::{Judged, driver, format, pairs, remarks, sentence, statements, text};
 
 /// The most rules and remarks shown, the most lines of the examples of a rule, and the most characters of each text.
 /// GitHub rejects a summary of more than 1 MiB.
@@ -73,7 +73,7 @@ fn rule_markdown(list: &RuleList) -> String {
             RuleOutcome::Broken { .. } => format!("- ✗ **{sentence}**: {}", code(&label(rule))),
             RuleOutcome::NotTested { .. } => continue,
         });
-        lines.extend(examples(rule).iter().take(EXAMPLE_LINES).map(|line| format!("  - {line}")));
+        lines.extend(examples(rule).iter().map(|line| format!("  - {line}")));
     }
     for (reason, sentences) in by_reason(list.rules.iter().take(ENTRIES)) {
         if let [sentence] = sentences[..] {
@@ -91,6 +91,7 @@ fn rule_markdown(list: &RuleList) -> String {
 
 fn examples(rule: &ListedRule) -> Vec<String> {
     let mut lines = Vec::new();
+    let mut limit = EXAMPLE_LINES;
     for (nth, example) in rule.examples.iter().enumerate() {
         let period = period_in(example);
         for request in &example.requests {
@@ -100,12 +101,19 @@ fn examples(rule: &ListedRule) -> Vec<String> {
             ));
         }
         lines.extend(example.explanation.iter().map(|line| code(line)));
+        let race = statements::lines(example.race.as_deref(), &example.pairs);
+        // A part of a race would explain nothing.
+        if lines.len() <= EXAMPLE_LINES {
+            limit += race.len();
+        }
+        lines.extend(race.iter().map(|line| code(line)));
         lines.push(prose(&circumstances(example, &rule.cause(nth))));
         lines.extend(
             example.commands.iter().map(|(purpose, command)| format!("{purpose}: {}", code(command))),
         );
     }
     lines.retain(|line| !line.is_empty());
+    lines.truncate(limit);
     lines
 }
 

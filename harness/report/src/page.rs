@@ -10,7 +10,7 @@ use ordeal_core::{EventKind, Finding, History, Process, Timeline, Verdict, names
 use crate::picture::Scene;
 use crate::{
     Judged, Operations, axis, broken_rules, driver, execution_table, executions, format, outages, plain_json,
-    remarks, rule_html, sentence, text,
+    remarks, rule_html, sentence, statements, text,
 };
 
 /// The style that all pages share.
@@ -108,7 +108,7 @@ pub(crate) fn document(title: &Markup, more: &Markup, style: &str, body: &Markup
                 meta name="viewport" content="width=device-width";
                 (more)
                 title { (title) }
-                style { (PreEscaped(BASE)) (PreEscaped(rule_html::STYLE)) (PreEscaped(style)) }
+                style { (PreEscaped(BASE)) @for part in [rule_html::STYLE, statements::STYLE, style] { (PreEscaped(part)) } }
             }
             body { (body) }
         }

@@ -7,6 +7,7 @@ use crate::example::Example;
 use crate::format::{capitalised, with_code};
 use crate::rule_list::{ListedRule, RuleList, by_reason};
 use crate::rule_text::{REQUEST_COLUMNS, circumstances, label, mark, others_in_words, period_in};
+use crate::statements;
 
 /// The style of the list.
 pub(crate) const STYLE: &str = "\
@@ -86,6 +87,7 @@ pub(crate) fn example(rule: &ListedRule, nth: usize) -> Markup {
             p { (with_code(first)) }
             @if !more.is_empty() { pre.reasons { (more.join("\n")) } }
         }
+        @if let Some(race) = &example.race { (statements::table(race, &example.pairs)) }
         @if !circumstances.is_empty() { p { (with_code(&circumstances)) } }
         @for (purpose, command) in &example.commands { p { (capitalised(purpose)) ": " code { (command) } } }
     }

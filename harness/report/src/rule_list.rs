@@ -7,7 +7,7 @@ use ordeal_core::{Anomaly, Finding, Judgement, Remark, Verdict, finding_names};
 use serde::{Deserialize, Serialize};
 
 use crate::early_end::EarlyEnd;
-use crate::example::{Example, Examples};
+use crate::example::{Example, Examples, have_same_statements};
 use crate::{Judged, sentence};
 
 /// The rules of a run or a campaign.
@@ -54,9 +54,10 @@ impl RuleList {
     /// The same, with these anomalies as the examples.
     pub(crate) fn with(judged: &Judged<'_>, rules: &[(RuleResult, Vec<&Anomaly>)]) -> Self {
         let examples = Examples::of(judged);
-        let listed = |(result, anomalies): &(RuleResult, Vec<&Anomaly>)| ListedRule {
-            result: result.clone(),
-            examples: anomalies.iter().map(|anomaly| examples.example(anomaly)).collect(),
+        let listed = |(result, anomalies): &(RuleResult, Vec<&Anomaly>)| {
+            let of_rule = anomalies_of(judged.judgement, &result.rule);
+            let examples = anomalies.iter().map(|anomaly| examples.example(anomaly, &of_rule)).collect();
+            ListedRule { result: result.clone(), examples }
         };
         RuleList {
             standstills: judged.judgement.remarks(Remark::Standstill),
@@ -124,7 +125,13 @@ pub(crate) fn with_simplest_anomalies<'j>(judged: &Judged<'j>) -> Vec<(RuleResul
             let simplest = unscripted.min_by_key(|it| (is_consequence(it), examples.complexity(it)));
             anomalies.extend(simplest);
         }
-        broken.push((first_ns, (result, anomalies)));
+        let mut distinct: Vec<&Anomaly> = Vec::new();
+        for anomaly in anomalies {
+            if !distinct.iter().any(|it| have_same_statements(it, anomaly)) {
+                distinct.push(anomaly);
+            }
+        }
+        broken.push((first_ns, (result, distinct)));
     }
     // A cause comes before its consequences.
     ordeal_core::sorting::sort_by_number(&mut broken, |(first_ns, _)| first_ns.unwrap_or(0));

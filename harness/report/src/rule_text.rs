@@ -10,6 +10,7 @@ use crate::format::{self, count};
 use crate::layout::{Style, columns};
 use crate::pairs::cut;
 use crate::rule_list::{ListedRule, RuleList, by_reason};
+use crate::statements;
 use ordeal_core::text::thousands;
 
 /// The columns where the sentence of a rule begins, and what belongs to it.
@@ -88,13 +89,13 @@ pub(crate) fn others_in_words(rules: &[&ListedRule]) -> String {
     }
 }
 
-/// The faults of an example, and the usual cause of its rule, in sentences.
+/// The faults of an example, and the usual cause of its rule, in sentences. Statements replace that guess.
 pub(crate) fn circumstances(example: &Example, cause: &str) -> String {
     let mut sentences = Vec::new();
     if let Some(faults) = &example.faults {
         sentences.push(format!("{}.", format::capitalised(faults)));
     }
-    if !cause.is_empty() {
+    if !cause.is_empty() && example.race.as_ref().is_none_or(|race| race.statements.is_empty()) {
         sentences.push(format!("Usual cause: {cause}."));
     }
     sentences.join(" ")
@@ -188,7 +189,9 @@ impl Lines {
             self.push(DETAIL_INDENT, &(start + &first));
             more.iter().for_each(|text| self.push(0, text));
         }
-        for text in &example.explanation {
+        for text in
+            example.explanation.iter().chain(&statements::lines(example.race.as_deref(), &example.pairs))
+        {
             self.detail(text);
         }
         let circumstances = circumstances(example, cause);

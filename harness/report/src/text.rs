@@ -10,7 +10,7 @@ use crate::layout::{Style, wrap};
 use crate::request::Request;
 use crate::rule_list::{RuleList, with_simplest_anomalies};
 use crate::rule_text::{Length, rule_text};
-use crate::{Judged, Totals, curl, driver, format, pairs, sentence};
+use crate::{Judged, Totals, curl, driver, format, pairs, sentence, statements};
 
 /// Anomalies and events shown of each finding; the rest is in `verdict.json`.
 const ANOMALIES: usize = 3;
@@ -202,7 +202,8 @@ fn write_anomaly(out: &mut String, judged: &Judged<'_>, anomaly: &Anomaly, style
     writeln!(out, "\n      {}{}", line(&anomaly.name), line(&key))?;
     let names = format::names(judged.history);
     let alternatives = anomaly.alternatives.iter().map(|text| format!("\n{}", names.in_message(text)));
-    let message = anomaly.message.to_string() + &alternatives.collect::<String>();
+    let race = statements::lines(anomaly.race.as_deref(), &[]);
+    let message = anomaly.message.clone().and_lines(race).to_string() + &alternatives.collect::<String>();
     for line in format::plain(&message).lines() {
         write_wrapped(out, "      ", line, style)?;
     }

@@ -101,6 +101,7 @@ stored_fields!(Anomaly, read_details, write_details, {
     known_as: "known_as",
     explanation: "explanation",
     alternatives: "alternatives",
+    race: "race",
     faults_during: "during",
     faults_between: "between",
     commands: "curl",

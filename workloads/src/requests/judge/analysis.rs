@@ -7,14 +7,16 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use ordeal_core::Schedule;
+
 use super::breakdown::Breakdown;
 use super::case::{Case, Fit, SECOND_NS, Write, is_judged};
 use super::evidence::{MissingEvidence, Need, Proof};
 use super::excuses::Excused;
+use super::repeats;
 use super::spec::{REPLAYS_OF_DISTURBED, Sample, Specification};
 use super::suspect::{Flaw, Suspect, Symptom};
 use super::tries::{Retried, Tries};
-use super::{repeats, statements};
 use crate::requests::file::Kind;
 use crate::requests::terms::Terms;
 use crate::requests::trial::{Exchange, Purpose, Sequence, Trial, Trials};
@@ -142,7 +144,7 @@ impl<'t> Analysis<'t> {
             (
                 suspect.is_weak,
                 !suspect.case.trial.was_held() && suspect.case.trial.interruption().is_none(),
-                !statements::has_outdated_read(suspect.case.trial),
+                !suspect.case.trial.schedule.as_ref().is_some_and(Schedule::has_outdated_read),
                 suspect.age_ns,
                 suspect.case.writes.len() > 2,
                 Reverse(frequency[&suspect.case.trial.scenario()]),

@@ -7,7 +7,7 @@ use ordeal_core::rules::Excuse;
 use ordeal_core::text::count;
 use ordeal_core::{
     Anomaly, Checker, EarlyAnomaly, Event, FaultWindow, Finding, Intake, Key, Message, Operation, Remark,
-    RunEvent, Timeline, Verdict,
+    RunEvent, Timeline, Verdict, schedules_in_words,
 };
 use serde::Deserialize;
 use serde_json::Value;
@@ -27,7 +27,7 @@ use super::schedules::{Schedules, has_turns};
 use super::script::{Address, Script};
 use super::spec::Specification;
 use super::suspect::{Flaw, Suspect, Symptom};
-use super::{commits, statements, words};
+use super::{commits, words};
 use crate::http::local_host;
 use crate::requests::answer::Received;
 use crate::requests::file::{Kind, RequestFile};
@@ -204,17 +204,6 @@ impl<'t> Report<'_, 't> {
         let Violation { flaw, proof, example, keys } = *violation;
         let case = &example.case;
         let mut lines = words::comparison(spec, example);
-        let mut earlier = self
-            .conclusion
-            .violations
-            .iter()
-            .map(|it| &it.example.case)
-            .take_while(|it| it.trial.key != case.trial.key);
-        match earlier.find(|it| statements::are_alike(it.trial, case.trial)) {
-            Some(alike) => lines
-                .push(format!("The same statements raced as in {}.", words::pair(spec.file, alike.pair()))),
-            None => lines.extend(statements::lines(spec.file, case.trial)),
-        }
         lines.extend(commits::cause(spec.file, case.trial));
         lines.push(words::recurrence(spec, violation));
         let mut cited = Vec::from_iter(&case.trial.writes);
@@ -320,12 +309,7 @@ impl<'t> Report<'_, 't> {
     fn steered(&self) -> Option<String> {
         let Analysis { spec, trials, .. } = self.analysis;
         let (tried @ 1.., all) = Schedules::of(spec, trials).count() else { return None };
-        let mut text =
-            format!("requests were held at their calls to the store in {tried} of {all} schedules");
-        if trials.all.iter().any(has_turns) {
-            text += &format!(". {}", statements::NO_STATEMENTS);
-        }
-        Some(text)
+        Some(schedules_in_words(tried, all, trials.all.iter().any(has_turns)))
     }
 
     /// The requests of races without a hold that have ended before the first fault.

@@ -22,7 +22,6 @@ pub(super) mod schedules;
 mod script;
 mod signs;
 pub(super) mod spec;
-mod statements;
 mod suspect;
 #[cfg(test)]
 mod tests;

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use super::{anomalies, finding};
+use super::anomalies;
 use crate::common::{Folder, Printed, need_sandbox, path_with_ordeal};
 
 const FILE: &str =
@@ -37,14 +37,14 @@ fn folder() -> Folder {
 
 fn assert_statements(folder: &Folder, run: &str) {
     assert_eq!(anomalies(folder, run), ["wrong-state `spend` with `spend`"]);
-    let message = finding(folder, run)["anomalies"][0].to_string();
+    let message = folder.call(&format!("show {run}")).both();
     let mut rest = &message[..];
     for line in
         ["A: GET coins:*  ← outdated", "B: GET coins:*", "B: DECRBY coins:*", "A: DECRBY coins:*  ← held"]
     {
         rest = rest.split_once(line).unwrap_or_else(|| panic!("{line}: {message}")).1;
     }
-    assert!(!message.contains("INCR"), "{message}");
+    assert!(!message.contains("INCR") && !message.contains("Usual cause"), "{message}");
 }
 
 #[test]
@@ -54,12 +54,15 @@ fn a_held_request_shows_its_statements_and_a_lock_passes_every_schedule() {
     folder.call("run --target . --faults none --for 2s -o trait=bug-unlocked --out broken").exits(1);
     assert_statements(&folder, "broken");
     folder.write("twice.http", FILE.replace("### get", "### pay\nPOST /{{key}}/{{n}}\n\n### get"));
-    folder
-        .call("run --target . --requests twice.http --faults none --for 1s -o trait=bug-unlocked --out twice")
-        .exits(1);
-    let found = finding(&folder, "twice")["anomalies"].as_array().unwrap().clone();
-    let with = |text| found.iter().filter(|it| it.to_string().contains(text)).count();
-    assert_eq!((with("B: DECRBY coins:*"), with("The same statements raced as in `")), (1, 2), "{found:?}");
+    let twice =
+        "run --target . --requests twice.http --faults none --for 1s -o trait=bug-unlocked --out twice";
+    let printed = folder.call(twice).exits(1).both();
+    let count = |text| printed.matches(text).count();
+    assert_eq!(
+        ["B: DECRBY coins:*", "The same statements raced in `", "--known 'wrong-state: "].map(count),
+        [1, 1, 3],
+        "{printed}"
+    );
     folder.call("check broken").exits(1).prints("B: DECRBY coins:*");
     folder.call("run --target . --faults none --for 2s --out locked").exits(0).says("schedules");
     assert!(folder.read("locked/history.jsonl").contains("SET lock:*"));

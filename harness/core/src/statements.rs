@@ -1,14 +1,96 @@
 //! The few statements that explain a steered race, in the order in which they ran.
 
-use ordeal_core::{CallEffect, Racer, Schedule, StoreCall};
+use serde::{Deserialize, Serialize};
 
-use super::schedules::has_turns;
-use crate::requests::file::RequestFile;
-use crate::requests::trial::Trial;
+use crate::{CallEffect, Racer, Schedule, StoreCall};
 
 const STATEMENTS_MAX: usize = 10;
-pub(super) const NO_STATEMENTS: &str = "Ordeal reads the statements of PostgreSQL and Redis without TLS; \
-                                        for PostgreSQL, connect with `sslmode=disable`";
+/// What a verdict says if it lacks statements.
+pub const NO_STATEMENTS: &str = "Ordeal reads the statements of PostgreSQL and Redis without TLS; \
+                                 for PostgreSQL, connect with `sslmode=disable`";
+
+/// A race in which one operation was held at a call to its store, as a violation shows it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HeldRace {
+    /// The name of the operation that was held.
+    pub first: String,
+    /// The name of the one that ran meanwhile.
+    pub second: String,
+    /// For how long the first was held.
+    pub held_ms: u64,
+    /// At most ten, in the order in which they ran.
+    pub statements: Vec<Statement>,
+    /// Whether some calls were encrypted, or in an unknown protocol.
+    #[serde(default, rename = "unread_calls", skip_serializing_if = "std::ops::Not::not")]
+    pub has_unread_calls: bool,
+}
+
+/// A statement that helps to explain a race.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Statement {
+    /// The operation for which it ran.
+    pub by: Racer,
+    /// Its text, without values.
+    pub text: String,
+    /// What is special about it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mark: Option<StatementMark>,
+}
+
+/// The part that a statement has in a race.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum StatementMark {
+    /// The other operation changed what it had read, before its own operation wrote.
+    OutdatedRead,
+    /// The first operation was held before it.
+    Held,
+}
+
+impl HeldRace {
+    /// The race of the operations with these names; `None` unless the first was held.
+    pub fn of(schedule: &Schedule, [first, second]: [String; 2]) -> Option<Self> {
+        let held_ms = schedule.held_ms?;
+        let statement = |(call, reason): (&StoreCall, Reason)| {
+            let mark = match reason {
+                Reason::OutdatedRead => Some(StatementMark::OutdatedRead),
+                Reason::Held => Some(StatementMark::Held),
+                Reason::Lock | Reason::Write | Reason::Read => None,
+            };
+            Some(Statement { by: call.by, text: call.statement.clone()?, mark })
+        };
+        let statements = shown(schedule).into_iter().filter_map(statement).collect();
+        Some(HeldRace { first, second, held_ms, statements, has_unread_calls: schedule.has_unread_calls() })
+    }
+
+    /// Whether both show the same statements, so that they have one cause.
+    pub fn is_like(&self, other: &HeldRace) -> bool {
+        !self.has_unread_calls && !other.has_unread_calls && self.statements == other.statements
+    }
+
+    /// Whether its statements show why it went wrong.
+    pub fn has_outdated_read(&self) -> bool {
+        self.statements.iter().any(|it| it.mark == Some(StatementMark::OutdatedRead))
+    }
+}
+
+impl Schedule {
+    /// Whether its calls show why it may go wrong.
+    pub fn has_outdated_read(&self) -> bool {
+        !outdated_reads(&self.calls).is_empty()
+    }
+
+    /// Whether it has a call of which nothing but its turn is known.
+    pub fn has_unread_calls(&self) -> bool {
+        self.calls.iter().any(|call| call.statement.is_none())
+    }
+}
+
+/// The note of a pass that says how many schedules were tried.
+pub fn schedules_in_words(tried: usize, of: usize, has_unread_calls: bool) -> String {
+    let text = format!("requests were held at their calls to the store in {tried} of {of} schedules");
+    if has_unread_calls { format!("{text}. {NO_STATEMENTS}") } else { text }
+}
 
 /// Why a statement is shown, the strongest reason first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,41 +102,6 @@ enum Reason {
     Write,
     /// It is its request's last read of a table before a write of that table.
     Read,
-}
-
-/// Whether both keys show the same statements, so that they have one cause.
-pub(super) fn are_alike(one: &Trial, other: &Trial) -> bool {
-    let (Some(first), Some(second)) = (&one.schedule, &other.schedule) else { return false };
-    one.was_held() && other.was_held() && !has_turns(one) && shown(first) == shown(second)
-}
-
-/// None unless a request of this key was held.
-pub(super) fn lines(file: &RequestFile, trial: &Trial) -> Vec<String> {
-    let Some(schedule @ Schedule { held_ms: Some(held_ms), .. }) = &trial.schedule else {
-        return Vec::new();
-    };
-    let mut racing = Vec::from_iter(&trial.writes);
-    racing.sort_by_key(|it| it.began_ns);
-    let name = |at: usize| racing.get(at).map_or("", |it| &*file.requests[it.step.request].name);
-    let mut lines = vec![format!(
-        "A is `{}`, which was held for {held_ms} ms before a call to the store. B is `{}`, which was sent meanwhile.",
-        name(0),
-        name(1)
-    )];
-    if has_turns(trial) {
-        lines.push(format!("{NO_STATEMENTS}."));
-    }
-    for (call, reason) in shown(schedule) {
-        let Some(statement) = &call.statement else { continue };
-        let racer = if call.by == Racer::First { "A" } else { "B" };
-        let mark = match reason {
-            Reason::OutdatedRead => "  ← outdated when it is used",
-            Reason::Held => "  ← held until here",
-            Reason::Lock | Reason::Write | Reason::Read => "",
-        };
-        lines.push(format!("{racer}: {statement}{mark}"));
-    }
-    lines
 }
 
 fn shown(schedule: &Schedule) -> Vec<(&StoreCall, Reason)> {
@@ -91,11 +138,6 @@ fn shown(schedule: &Schedule) -> Vec<(&StoreCall, Reason)> {
     shown.truncate(STATEMENTS_MAX);
     shown.sort_unstable_by_key(|(_, at)| *at);
     shown.into_iter().map(|(reason, at)| (&calls[at], reason)).collect()
-}
-
-/// Whether the statements of this key show why it went wrong.
-pub(super) fn has_outdated_read(trial: &Trial) -> bool {
-    trial.schedule.as_ref().is_some_and(|schedule| !outdated_reads(&schedule.calls).is_empty())
 }
 
 /// What shows that a read is outdated: the other request makes a write take effect between it and a write of the reader.
