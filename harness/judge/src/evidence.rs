@@ -57,14 +57,21 @@ pub fn add_evidence(
     drawn: bool,
 ) {
     let terms = |invoke: &Event, output: Option<&Value>| request(workload?, invoke, output);
-    if workload.and_then(find_pattern).is_some() {
+    let is_use_case = workload.and_then(find_pattern).is_some();
+    if is_use_case {
         contract::restate(judgement, &file.history, path, &terms);
     }
     if let Some(workload) = workload {
         curl::note(workload, judgement, &file.history);
     }
     races::note_schedules(judgement, &file.history);
-    races::note_races(judgement, &file.history, path, options, &terms);
+    races::note_races(
+        judgement,
+        &file.history,
+        path,
+        options,
+        if is_use_case { &terms } else { &|_, _| None },
+    );
     if drawn {
         let mut part = listing::part(path, options, judgement, file);
         mask_operations(&mut part);

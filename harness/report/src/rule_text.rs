@@ -328,6 +328,21 @@ mod tests {
     }
 
     #[test]
+    fn after_a_fault_statements_are_only_preferred_with_an_outdated_read() {
+        for (mark, is_shown) in [("outdated-read", true), ("held", false)] {
+            let statement = json!({ "by": "first", "text": "GET a", "mark": mark });
+            let race = json!({ "first": "write", "second": "read", "held_ms": 1, "statements": [statement] });
+            let steered = Anomaly { race: serde_json::from_value(race).unwrap(), ..stale(4) };
+            let text = text(vec![invalid(vec![stale(0), steered])], Length::Short);
+            assert_eq!(
+                (text.contains("A: GET a"), text.contains("Usual cause")),
+                (is_shown, !is_shown),
+                "{text}"
+            );
+        }
+    }
+
+    #[test]
     fn only_a_rule_with_evidence_has_held() {
         let valid = Finding::new("reads", Verdict::Valid, "fine");
         let counted = text(vec![valid.tested(&FRESH, 1_200).tested(&WHOLE, 0)], Length::Short);

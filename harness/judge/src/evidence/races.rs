@@ -35,6 +35,7 @@ pub(super) fn note_schedules(judgement: &mut Judgement, history: &History) {
 }
 
 /// Gives each violation its race, if it has one. The invocations of the races are looked up in the file.
+/// An operation is named as in `terms`, or else after its function.
 pub(super) fn note_races(
     judgement: &mut Judgement,
     history: &History,

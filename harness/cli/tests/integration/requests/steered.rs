@@ -37,11 +37,15 @@ fn folder() -> Folder {
 
 fn assert_statements(folder: &Folder, run: &str) {
     assert_eq!(anomalies(folder, run), ["wrong-state `spend` with `spend`"]);
-    let message = folder.call(&format!("show {run}")).both();
+    let message = Printed::of(folder.command(&format!("show {run}")).env_remove("ORDEAL_VERBOSE")).stdout;
     let mut rest = &message[..];
-    for line in
-        ["A: GET coins:*  ← outdated", "B: GET coins:*", "B: DECRBY coins:*", "A: DECRBY coins:*  ← held"]
-    {
+    for line in [
+        "A is `spend`",
+        "A: GET coins:*  ← outdated",
+        "B: GET coins:*",
+        "B: DECRBY coins:*",
+        "A: DECRBY coins:*  ← held",
+    ] {
         rest = rest.split_once(line).unwrap_or_else(|| panic!("{line}: {message}")).1;
     }
     assert!(!message.contains("INCR") && !message.contains("Usual cause"), "{message}");
@@ -56,7 +60,7 @@ fn a_held_request_shows_its_statements_and_a_lock_passes_every_schedule() {
     folder.write("twice.http", FILE.replace("### get", "### pay\nPOST /{{key}}/{{n}}\n\n### get"));
     let twice =
         "run --target . --requests twice.http --faults none --for 1s -o trait=bug-unlocked --out twice";
-    let printed = folder.call(twice).exits(1).both();
+    let printed = Printed::of(folder.command(twice).env_remove("ORDEAL_VERBOSE")).exits(1).stdout;
     let count = |text| printed.matches(text).count();
     assert_eq!(
         ["B: DECRBY coins:*", "The same statements raced in `", "--known 'wrong-state: "].map(count),
