@@ -62,6 +62,8 @@ pub struct Anomaly {
     pub faults_during: Vec<String>,
     /// The faults between its operations.
     pub faults_between: Vec<String>,
+    /// The fault that one of its operations has met at a commit, in words. It explains more than those.
+    pub fault_at_commit: Option<String>,
     /// The commands that send its requests again, each with the index of its invocation, in that order.
     pub commands: Vec<(u64, String)>,
     /// Its events in the terms of an HTTP contract.

@@ -206,7 +206,7 @@ impl<'j> Examples<'j> {
         shown: &[Operation<'_>],
         requests: &[CitedRequest],
     ) -> Option<String> {
-        if !self.knows_faults() {
+        if !self.knows_faults() || anomaly.fault_at_commit.is_some() {
             return sentence::faults(anomaly);
         }
         match self.disturbance(anomaly) {

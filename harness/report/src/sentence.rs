@@ -138,6 +138,9 @@ pub(crate) fn of(anomaly: &Anomaly) -> String {
 
 /// The faults during and between the operations of an anomaly.
 pub(crate) fn faults(anomaly: &Anomaly) -> Option<String> {
+    if anomaly.fault_at_commit.is_some() {
+        return anomaly.fault_at_commit.clone();
+    }
     let during = listed(&anomaly.faults_during).map(|faults| format!("during {faults}"));
     let between = listed(&anomaly.faults_between).map(|faults| format!("{faults} in between"));
     let faults: Vec<String> = during.into_iter().chain(between).collect();

@@ -104,6 +104,7 @@ stored_fields!(Anomaly, read_details, write_details, {
     race: "race",
     faults_during: "during",
     faults_between: "between",
+    fault_at_commit: "at_commit",
     commands: "curl",
     wordings: "requests",
     answers: "answers",

@@ -239,6 +239,7 @@ impl LiveCluster {
         let (summary, started) = tokio::join!(steering.explore(limit), self.start_load());
         self.clients.allow_slowness(false);
         started?;
+        let Some(summary) = summary else { return Ok(()) };
         Ok(self.journal.note_run(summary).await?)
     }
 

@@ -66,12 +66,13 @@ impl Schedules {
         self.spare_races >= SPARE_RACES || (!has_calls && self.races >= RACES_WITHOUT_CALLS)
     }
 
-    pub(super) fn summary(&self) -> RunEvent {
+    /// `None` if no write has called a store.
+    pub(super) fn summary(&self) -> Option<RunEvent> {
         let pairs = self.pairs.values().filter(|holds| !holds.calls.is_empty());
         let played = pairs.clone().flat_map(|holds| holds.played.values());
         let tried = played.filter(|(_, was_held)| *was_held).count();
         let all: usize = pairs.map(|holds| holds_of(&holds.calls).count()).sum();
-        RunEvent::Schedules { tried, of: all.max(tried) }
+        (all > 0).then_some(RunEvent::Schedules { tried, of: all.max(tried) })
     }
 }
 
@@ -82,7 +83,7 @@ mod tests {
     use super::*;
 
     /// The holds until the steering ends, for a write that makes these calls.
-    fn played(effects: &[CallEffect]) -> (Vec<Option<usize>>, RunEvent) {
+    fn played(effects: &[CallEffect]) -> (Vec<Option<usize>>, Option<RunEvent>) {
         let call = |&effect| StoreCall { by: Racer::First, effect, statement: None, object: String::new() };
         let calls = Vec::from_iter(effects.iter().map(call));
         let pair = ["pay", "pay"].map(str::to_owned);
@@ -103,11 +104,11 @@ mod tests {
         let (holds, summary) = played(&[CallEffect::Read, CallEffect::Change, CallEffect::Commit]);
         assert_eq!(holds[..7], [None, Some(2), None, Some(2), None, Some(2), Some(0)]);
         assert_eq!(holds.len(), 2 * LIKELY_TRIES + 1 + SPARE_RACES);
-        assert_eq!(summary, RunEvent::Schedules { tried: 3, of: 3 });
+        assert_eq!(summary, Some(RunEvent::Schedules { tried: 3, of: 3 }));
     }
 
     #[test]
     fn it_soon_ends_if_no_write_calls_a_store() {
-        assert_eq!(played(&[]), (vec![None; RACES_WITHOUT_CALLS], RunEvent::Schedules { tried: 0, of: 0 }));
+        assert_eq!(played(&[]), (vec![None; RACES_WITHOUT_CALLS], None));
     }
 }

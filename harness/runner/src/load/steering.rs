@@ -66,7 +66,7 @@ impl Steering {
     }
 
     /// Steers the races of the running load until their schedules are tried, or `limit` ends. Returns their count.
-    pub(crate) async fn explore(&self, limit: impl Future) -> RunEvent {
+    pub(crate) async fn explore(&self, limit: impl Future) -> Option<RunEvent> {
         *self.schedules.lock().await = Some(Schedules::default());
         let done = async {
             while !self.schedules.lock().await.as_ref().is_some_and(Schedules::is_done) {

@@ -204,7 +204,6 @@ impl<'t> Report<'_, 't> {
         let Violation { flaw, proof, example, keys } = *violation;
         let case = &example.case;
         let mut lines = words::comparison(spec, example);
-        lines.extend(commits::cause(spec.file, case.trial));
         lines.push(words::recurrence(spec, violation));
         let mut cited = Vec::from_iter(&case.trial.writes);
         match &example.symptom {
@@ -223,6 +222,7 @@ impl<'t> Report<'_, 't> {
             &cited,
             keys,
         );
+        anomaly.fault_at_commit = commits::cause(spec.file, case.trial);
         if flaw == Flaw::StaleRead {
             anomaly
                 .alternatives

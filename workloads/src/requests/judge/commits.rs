@@ -16,8 +16,8 @@ pub(super) fn cause(file: &RequestFile, trial: &Trial) -> Option<String> {
     let call = trial.schedule.as_ref()?.calls.iter().filter(|call| call.effect.commits()).nth(commit)?;
     let name = &file.requests[write.step.request].name;
     let call = match &call.statement {
-        Some(statement) => format!("its commit no. {}: {statement}", commit + 1),
-        None => format!("its call no. {} to the store.", commit + 1),
+        Some(statement) => format!("its commit no. {}, `{statement}`", commit + 1),
+        None => format!("its call no. {} to the store", commit + 1),
     };
     Some(match kind {
         CommitFault::Fail => format!("`{name}` lost its connection before {call}"),

@@ -74,6 +74,31 @@ fn a_held_request_shows_its_statements_and_a_lock_passes_every_schedule() {
 
 #[test]
 #[ignore = "long"]
+fn a_lost_answer_to_a_commit_shows_a_retry_that_has_a_second_effect() {
+    let folder = folder();
+    let run = |name| {
+        folder.call(&format!("run --target . --stages interrupted-writes -o trait={name} --out {name}"))
+    };
+    run("bug-retry").exits(1).prints("`spend` lost the store's answer to its commit no. 1, `DECRBY coins:*`");
+    run("atomic").exits(0).prints("writes met 3 of 3 faults at their commits");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_use_case_is_steered_too() {
+    let folder = folder();
+    ordeal_testing::need_program("/usr/bin/pg_ctlcluster", "postgresql");
+    let run = |flaw| {
+        folder.call(&format!(
+            "run claims --target postgresql-app --faults none --for 5s -o flaw={flaw} --out {flaw}"
+        ))
+    };
+    run("vote-no-lock").exits(1).prints("← outdated when it is used");
+    run("none").exits(0).prints("requests were held at their calls to the store in");
+}
+
+#[test]
+#[ignore = "long"]
 fn a_running_service_is_steered_through_a_port_and_may_start_later() {
     let folder = folder();
     ordeal_testing::need_program("ip", "iproute2");
