@@ -1,6 +1,7 @@
 //! Holds one request before a call to its store while another one passes, or gives a request a fault at a commit.
 //!
-//! Only one request runs at a time, so it owns every call but those that also come while nothing runs and lack its key.
+//! Only one request runs at a time, so it owns every call but those that also come while nothing runs, unless they have
+//! its key or continue its transaction.
 //! A hold is only a slow network, so a wrong guess loses a schedule, and accuses nobody.
 
 #[cfg(test)]
@@ -63,6 +64,8 @@ struct SteeredRace {
     /// The connection on which the second gets no answer, so that the first can end.
     parked: Option<u64>,
     owners: BTreeMap<u64, Racer>,
+    /// The connections on which a request has made a change, and has not committed it.
+    transactions: BTreeSet<u64>,
     /// Those of the calls in this phase. A request only polls while it repeats them.
     shapes: BTreeSet<u64>,
     progressed: Instant,
@@ -100,6 +103,7 @@ impl Gate {
             held: Vec::new(),
             parked: None,
             owners: BTreeMap::new(),
+            transactions: BTreeSet::new(),
             shapes: BTreeSet::new(),
             progressed: Instant::now(),
             unanswered: None,
@@ -166,9 +170,11 @@ impl SteeredRace {
         self.unanswered = None;
     }
 
-    fn is_named_in(&self, bytes: &[u8]) -> bool {
+    /// Whether a call belongs to a request, whatever its shape.
+    fn owns(&self, connection: u64, bytes: &[u8]) -> bool {
         let key = self.schedule.key.as_bytes();
-        key.len() >= KEY_BYTES_MIN && memchr::memmem::find(bytes, key).is_some()
+        let has_key = key.len() >= KEY_BYTES_MIN && memchr::memmem::find(bytes, key).is_some();
+        has_key || self.transactions.contains(&connection)
     }
 
     fn on_call(&mut self, connection: u64, label: Label) -> Option<CallFault> {
@@ -180,6 +186,11 @@ impl SteeredRace {
         self.owners.insert(connection, by);
         let shape = label.shape;
         let call = store_call(by, label);
+        if call.effect == CallEffect::Change {
+            self.transactions.insert(connection);
+        } else if call.effect.commits() {
+            self.transactions.remove(&connection);
+        }
         let fault = self.fault_at(call.effect);
         if fault == Some(CallFault::Hold) {
             self.held.push((connection, shape, call));
@@ -245,7 +256,7 @@ impl CallObserver for StoreConnection {
     fn on_call(&mut self, label: Label, bytes: &[u8]) -> Option<CallFault> {
         let State { background, is_listening, race, .. } = &mut *lock(&self.gate.0);
         match race {
-            Some(race) if !background.contains(&label.shape) || race.is_named_in(bytes) => {
+            Some(race) if !background.contains(&label.shape) || race.owns(self.id, bytes) => {
                 return race.on_call(self.id, label);
             }
             None if *is_listening => _ = background.insert(label.shape),

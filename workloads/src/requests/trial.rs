@@ -101,6 +101,8 @@ pub(super) enum Purpose {
     Proof,
     /// It shows whether the service works again after faults.
     Probe,
+    /// It ends with a setup that meets a fault at a commit, or shows what that setup leaves without one.
+    Creation,
 }
 
 impl Purpose {
@@ -119,6 +121,8 @@ pub(super) enum Role {
     Early,
     /// A read after the healing, or of a replay that has aged.
     Late,
+    /// A write after all reads, which shows whether the key still accepts any.
+    Last,
     /// A read without the cookies and headers of its key.
     Stranger,
     /// It is not compared.
@@ -201,6 +205,7 @@ pub(super) struct Trial {
     pub(super) writes: Vec<Exchange>,
     pub(super) early: Vec<Exchange>,
     pub(super) late: Vec<Exchange>,
+    pub(super) last: Option<Exchange>,
     /// When its first request had ended.
     pub(super) began_ns: u64,
     /// When its last request before the late reads had ended.
@@ -435,7 +440,7 @@ impl Trials {
             });
             self.all.len() - 1
         });
-        if input.role != Role::Late {
+        if !matches!(input.role, Role::Late | Role::Last) {
             let last = std::mem::replace(&mut self.last_position, at);
             if last != at && self.all[at].busy_until_ns > 0 {
                 self.all[last].is_interleaved = true;
@@ -488,6 +493,7 @@ impl Trials {
             Role::Write => trial.writes.push(exchange),
             Role::Early | Role::Stranger => trial.early.push(exchange),
             Role::Late => trial.late.push(exchange),
+            Role::Last => trial.last = Some(exchange),
             Role::Lead | Role::Aside => {}
         }
     }

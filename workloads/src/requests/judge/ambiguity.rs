@@ -1,7 +1,9 @@
 //! Keys that no order explains, but that a correct service may leave on purpose. Only its owner can say which it is.
 
+use std::collections::BTreeSet;
+
 use super::case::{Case, Fit};
-use super::masks::{ITEMS, leaves};
+use super::masks::{Field, ITEMS, leaves};
 use super::spec::{Specification, State};
 
 pub(super) enum Ambiguity {
@@ -9,6 +11,8 @@ pub(super) enum Ambiguity {
     Merged,
     /// The state or an answer has this word, which no replay has. The service may record that it was busy.
     NewWord(String),
+    /// An interrupted write has left this word, which no replay has, and has changed nothing beside it.
+    Recorded(String),
     /// A write adds several items to a list, and only their order differs. The list may be a log of its steps.
     Interleaved,
 }
@@ -16,14 +20,14 @@ pub(super) enum Ambiguity {
 impl<'t> Case<'t> {
     /// `None` if a request of the race has `@strict`.
     pub(super) fn ambiguity(&self, spec: &Specification<'t>) -> Option<Ambiguity> {
-        if self.fit == Fit::Explained {
+        let requests = self.pair().map(|it| &spec.file.requests[it]);
+        if self.fit == Fit::Explained || requests.iter().any(|it| it.is_strict) {
             return None;
+        }
+        if !self.racing().all(|it| it.exchange.is_decided()) {
+            return self.record_of_failure(spec).map(Ambiguity::Recorded);
         }
         let racing: [_; 2] = Vec::from_iter(self.racing().map(|it| it.exchange)).try_into().ok()?;
-        let requests = self.pair().map(|it| &spec.file.requests[it]);
-        if requests.iter().any(|it| it.is_strict) || !racing.iter().all(|it| it.is_decided()) {
-            return None;
-        }
         let may_be_merged = match self.fit {
             Fit::AnswerOnly => return self.unheard_answer(spec).map(Ambiguity::NewWord),
             Fit::WrongState => racing.iter().all(|it| it.status() == Some(202)),
@@ -41,6 +45,13 @@ impl<'t> Case<'t> {
         let is_announced = racing.iter().any(|it| spec.new_word(&spec.answer(it)) == Some(word.clone()))
             && self.differences(spec).iter().any(|fields| fields.len() == 1);
         (is_announced || racing.iter().any(|it| it.is_busy())).then_some(Ambiguity::NewWord(word))
+    }
+
+    /// A new word in the state, which differs from that of some order in only one field of the answer, such as a list.
+    fn record_of_failure(&self, spec: &Specification<'t>) -> Option<String> {
+        let is_one = |fields: &Vec<Field>| fields.iter().map(|(read, path)| (read, path.first())).collect::<BTreeSet<_>>().len() == 1;
+        let read = self.wrong_read(spec).filter(|it| it.exchange.is_success())?;
+        spec.new_word(&read.answer).filter(|_| self.differences(spec).iter().any(is_one))
     }
 
     /// A new word in the answer to a write that has taken effect. It may be a refusal, as in a redirect to an error page.

@@ -235,6 +235,19 @@ impl<'t> Analysis<'t> {
         self.replay_lacks(suspect).is_empty() && suspect.read_lack(self.trials.now_ns).is_none()
     }
 
+    /// Whether each refused write has an id, and has got the status of a request that is sent twice with one id.
+    fn is_refused_as_repeat(&self, suspect: &Suspect<'t>) -> bool {
+        let is_answer_to_repeat = |own: &Exchange| {
+            self.trials.all.iter().any(|trial| match &trial.writes[..] {
+                [one, other] if one.step == other.step && one.step.request == own.step.request => {
+                    [one, other].iter().any(|it| it.is_success()) && [one, other].iter().any(|it| it.status() == own.status())
+                }
+                _ => false,
+            })
+        };
+        suspect.case.writes.iter().map(|it| it.exchange).filter(|it| it.is_refusal()).all(is_answer_to_repeat)
+    }
+
     /// Why a suspect does not count, if it does not. `is_disturbed`: whether a fault came near its key.
     fn excuse(&self, suspect: &Suspect<'t>, faults: &[(u64, u64)], is_disturbed: bool) -> Option<Excused> {
         let may_lag = self.spec.file.settle_ms > 0 && suspect.flaw == Flaw::StaleRead && !suspect.is_late;
@@ -242,6 +255,9 @@ impl<'t> Analysis<'t> {
             && suspect.case.writes.iter().all(|it| it.exchange.is_success() || !it.exchange.is_refusal());
         Some(match suspect.symptom {
             _ if has_applied_error && is_disturbed => Excused::ErrorInFault,
+            _ if suspect.case.fit == Fit::RefusedButApplied && is_disturbed && self.is_refused_as_repeat(suspect) => {
+                Excused::RefusedAsRepeat
+            }
             _ if may_lag && is_disturbed => Excused::Lag,
             Symptom::Failure(failed) if faults.iter().any(|(from_ns, _)| *from_ns <= failed.ended_ns) => {
                 if is_disturbed {

@@ -10,7 +10,7 @@ use super::masks::{Field, Hidden};
 use super::pairs::{Outcome, Pairs, RACES_MIN};
 use super::spec::Moment;
 use super::suspect::{Suspect, Symptom};
-use super::words;
+use super::{commits, words};
 use crate::requests::file::Kind;
 use crate::requests::file::template::written_path;
 use crate::requests::trial::{Exchange, Purpose, Silence, Trial};
@@ -29,6 +29,8 @@ pub(super) enum Doubt<'a, 't> {
     ResetNumber(&'a Field),
     /// The first of so many.
     Unconfirmed(&'a Suspect<'t>, usize),
+    /// A fault at a commit has left this key locked or half created.
+    Damaged(&'a Trial),
     Unread(&'a Trial),
     Unreplayed,
     FailingControls(Share),
@@ -71,6 +73,9 @@ impl<'a, 't> Doubt<'a, 't> {
         }
         if let Some(suspect) = unconfirmed.first() {
             return Some(Doubt::Unconfirmed(suspect, unconfirmed.len()));
+        }
+        if let Some(trial) = commits::damaged(analysis) {
+            return Some(Doubt::Damaged(trial));
         }
         if let Some(trial) = unread.first() {
             return Some(Doubt::Unread(trial));
@@ -120,6 +125,7 @@ impl<'a, 't> Doubt<'a, 't> {
                 path = written_path(path)
             ),
             Doubt::Unconfirmed(suspect, keys) => describe_unconfirmed(analysis, suspect, keys),
+            Doubt::Damaged(trial) => commits::damage(file, trial),
             Doubt::Unread(trial) => {
                 let answer = trial
                     .late
@@ -178,6 +184,9 @@ fn describe_unconfirmed<'t>(analysis: &Analysis<'t>, suspect: &Suspect<'t>, keys
             Ambiguity::NewWord(word) => {
                 format!("No replay has shown `{word}`. If requests at once may leave that, give `--known`")
             }
+            Ambiguity::Recorded(word) => format!(
+                "A write was interrupted, and no replay has shown `{word}`. If that records the failure, `@ignore` its list"
+            ),
             Ambiguity::Interleaved => {
                 "If the items of two requests may alternate, add `# @unordered` for that list".to_owned()
             }

@@ -21,6 +21,8 @@ pub(super) enum Excused {
     AnswerInFault,
     /// A write near a fault has got GraphQL's `errors`, and taken effect.
     ErrorInFault,
+    /// A write near a fault has taken effect, and was refused as a repeat of itself is.
+    RefusedAsRepeat,
     /// The state is right, but an answer fits no order.
     OddAnswer,
     /// Only times or the order of lists differ, near a fault.
@@ -47,6 +49,7 @@ impl Excused {
             Excused::ErrorInFault => {
                 (&SERIAL, Allowed("During a fault, GraphQL's `errors` leave the outcome open"))
             }
+            Excused::RefusedAsRepeat => (&SERIAL, Allowed("A repeat of a request with its id gets the same status")),
             Excused::OddAnswer => (&SERIAL, Allowed("`# @strict` makes that a violation")),
             Excused::Loose => {
                 (&DURABLE, Undecidable("Only times or the order of a list differ, which a fault may change"))

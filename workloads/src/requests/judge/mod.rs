@@ -6,7 +6,7 @@ mod answers;
 mod breakdown;
 pub(super) mod case;
 pub(super) mod checker;
-mod commits;
+pub(super) mod commits;
 mod doubt;
 pub(super) mod evidence;
 mod excuses;

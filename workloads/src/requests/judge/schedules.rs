@@ -49,17 +49,10 @@ impl<'t> Schedules<'t> {
         holds_of(calls).filter(is_wanted).map(|(rank, call)| (rank, Hold { first, call })).collect()
     }
 
-    /// For each write that has made a commit, the sequence in which it has made the most, and their number.
-    pub(in crate::requests) fn commits(&self) -> Vec<(Sequence, usize)> {
-        let mut most = BTreeMap::<usize, (Sequence, usize)>::new();
-        for ((lead, write), calls) in &self.calls {
-            let count = calls.iter().filter(|effect| effect.commits()).count();
-            let is_write = self.spec.file.requests[write.request].kind == Kind::Write;
-            if is_write && count > most.get(&write.request).map_or(0, |(_, known)| *known) {
-                most.insert(write.request, (Sequence { lead: lead.clone(), writes: vec![*write] }, count));
-            }
-        }
-        most.into_values().collect()
+    /// Each request that was sent first, with what its calls have done.
+    pub(super) fn calls(&self) -> impl Iterator<Item = (Sequence, Vec<CallEffect>)> {
+        let sequence = |(lead, first): &(Vec<RequestStep>, _)| Sequence { lead: lead.clone(), writes: vec![*first] };
+        self.calls.iter().map(move |(sent, calls)| (sequence(sent), calls.clone()))
     }
 
     pub(in crate::requests) fn is_tried(&self, race: &Sequence, hold: Hold) -> bool {

@@ -55,7 +55,8 @@ pub(super) fn sentence(
             let when = if failed.step.follows_race() { "after" } else { "with" };
             let name = &file.requests[failed.step.request].name;
             let effect = if failed.status() == Some(503) { ", and yet took effect" } else { "" };
-            format!("{when} {writes} at once, `{name}` got {}{effect}", status_of(failed.status()))
+            let at_once = if names.len() > 1 { " at once" } else { "" };
+            format!("{when} {writes}{at_once}, `{name}` got {}{effect}", status_of(failed.status()))
         }
         (Symptom::Repeat(repeat), _) => {
             let (request, path) = &repeat.field;

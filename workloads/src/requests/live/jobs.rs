@@ -94,7 +94,7 @@ impl Job {
     }
 }
 
-fn leading(lead: &[RequestStep], place: usize) -> impl Iterator<Item = Action> {
+pub(super) fn leading(lead: &[RequestStep], place: usize) -> impl Iterator<Item = Action> {
     lead.iter().flat_map(move |&step| {
         let rest = step.follows_rest().then_some(Action::Wait(REST));
         rest.into_iter().chain([Action::Send(place, Role::Lead, step)])

@@ -55,8 +55,9 @@ enum Stage {
     Tours,
     /// Sends what the analysis lacks.
     Evidence,
-    /// The writes have met the faults at their commits. That is last, because it may leave a lock or a broken pool.
-    Interrupted,
+    /// Goes on to the faults at commits. They come last before the load, because they may leave a lock or a broken pool.
+    Commits,
+    Done,
 }
 
 pub(super) struct Judging {
@@ -66,7 +67,7 @@ pub(super) struct Judging {
     terms: Terms,
     deadline: Instant,
     has_probed: bool,
-    interrupts_commits: bool,
+    is_before_load: bool,
     read_attempts: BTreeMap<String, usize>,
     /// The keys that were read last, and how often they have been read again since.
     restless: (BTreeSet<String>, usize),
@@ -116,7 +117,11 @@ impl BatchSource for Judging {
                 let analysis = Analysis::of(&spec, trials, &terms);
                 self.serve(&analysis).or_else(|| self.top_up(&analysis, scenarios))
             }),
-            Stage::Interrupted => None,
+            Stage::Commits => {
+                self.stage = Stage::Done;
+                Some(commits::faults(&spec, trials))
+            }
+            Stage::Done => None,
         };
         Ok(batch.or_else(|| self.interrupt(&spec, trials)))
     }
@@ -135,7 +140,7 @@ impl Judging {
             terms,
             deadline: deadline(trials),
             has_probed: false,
-            interrupts_commits: false,
+            is_before_load: false,
             read_attempts: BTreeMap::new(),
             restless: Default::default(),
             served: BTreeMap::new(),
@@ -147,18 +152,22 @@ impl Judging {
     /// Races first, and leaves out the steps that look at what the load and its faults have left.
     pub(super) fn without_load(self) -> Self {
         let stage = if self.terms.steers { Stage::Steering } else { Stage::Races };
-        let interrupts_commits = self.terms.interrupts_commits;
-        Judging { stage, interrupts_commits, deadline: self.deadline + RACING_TIME, ..self }
+        Judging { stage, is_before_load: true, deadline: self.deadline + RACING_TIME, ..self }
     }
 
-    /// The faults at commits, once, if they are due.
+    /// When the evidence is complete, begins the faults at commits, or looks at what they have left.
     fn interrupt(&mut self, spec: &Specification<'_>, trials: &Trials) -> Option<Batch> {
-        if !std::mem::take(&mut self.interrupts_commits) {
+        if !self.terms.interrupts_commits || matches!(self.stage, Stage::Recovery | Stage::Done) {
             return None;
         }
-        self.stage = Stage::Interrupted;
         self.deadline = Instant::now() + 2 * commits::TIME;
-        Some(commits::batch(spec, trials))
+        if self.is_before_load {
+            self.stage = Stage::Commits;
+            Some(commits::setups(spec))
+        } else {
+            self.stage = Stage::Done;
+            Some(commits::aftermath(&self.replays.session, trials))
+        }
     }
 
     /// `None` if the service does not recover, because its replays would be no specification.

@@ -87,7 +87,7 @@ fn a_lost_answer_to_a_commit_shows_a_retry_that_has_a_second_effect() {
 #[ignore = "long"]
 fn a_use_case_is_steered_too() {
     let folder = folder();
-    ordeal_testing::need_program("/usr/bin/pg_ctlcluster", "postgresql");
+    crate::applications::need_postgresql_and("psycopg2");
     let run = |flaw| {
         folder.call(&format!(
             "run claims --target postgresql-app --faults none --for 5s -o flaw={flaw} --out {flaw}"
