@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Number, Value};
 
 use crate::suite::{Difference, Sequence};
-use crate::{HeldRace, Key, Message, NoOrder};
+use crate::{HeldRace, Key, Message, NoOrder, Share};
 
 /// One violation, with the operations that show it.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -46,6 +46,8 @@ pub struct Anomaly {
     pub alternatives: Vec<String>,
     /// A script that reproduces it without faults.
     pub script: Option<Script>,
+    /// If it is a race that needs no fault: how often it has gone wrong again, and in how many tries.
+    pub recurred: Option<[u32; 2]>,
     /// The steered race that has led to it.
     pub race: Option<Box<HeldRace>>,
     /// The transactions that have no order.
@@ -114,6 +116,12 @@ impl Anomaly {
     /// Whether the operation with this invocation is among those that prove or explain the violation.
     pub fn is_shown_by(&self, invocation: u64) -> bool {
         self.blamed == Some(invocation) || self.proof.as_ref().is_none_or(|proof| proof.contains(&invocation))
+    }
+
+    /// Its pair of requests, with the share of its tries that went wrong, if `--again` can repeat it.
+    pub fn recurring_pair(&self) -> Option<(&str, Share)> {
+        let [hits, runs] = self.recurred?;
+        Some((self.known_as.as_deref()?, Share { hits, runs }))
     }
 
     /// Whether its example has the cited operation with this invocation.

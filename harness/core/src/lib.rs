@@ -165,7 +165,7 @@ pub use scheduler::{
     WriteOutage, outage_ms_min, scheduler_with,
 };
 pub use settings::{
-    Availability, Damage, Derived, NamedSteps, SettingError, Settings, StorePort, TIME_MS_MAX,
+    Availability, BrokenPair, Damage, Derived, NamedSteps, SettingError, Settings, StorePort, TIME_MS_MAX,
 };
 pub use share::Share;
 pub use split::words;

@@ -85,6 +85,8 @@ pub struct Settings {
     pub requests: Option<String>,
     /// The pairs of its writes that `--known` accepts.
     pub known: Option<Vec<String>>,
+    /// The only pairs that race, because `--again` asks whether they still go wrong.
+    pub again: Option<Vec<BrokenPair>>,
     /// Whether its races are steered at the calls to a store.
     pub steers: Option<bool>,
     /// The ports of `--store`.
@@ -100,6 +102,19 @@ pub struct Settings {
     pub suite_reconnects: Option<bool>,
     /// How soon after a fault a stack has completed or undone each write of a test suite.
     pub suite_completes_ms: Option<u64>,
+}
+
+/// Two requests whose race has gone wrong in an earlier run.
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct BrokenPair {
+    /// As `--known` names it.
+    pub pair: String,
+    /// How often it must race without going wrong.
+    pub tries: u32,
+    /// Whether one request must be held in those races.
+    pub is_steered: bool,
 }
 
 /// A port on loopback in front of the store of a running service.

@@ -1,5 +1,6 @@
 //! A run from the plan to the verdict.
 
+pub mod again;
 pub mod deadline;
 pub mod driver;
 pub mod judge;

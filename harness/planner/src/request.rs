@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use ordeal_core::DiskModel;
+use ordeal_core::{BrokenPair, DiskModel};
 
 /// The settings of a run. Each is described at the flag of `ordeal run` with the same name. What is left out comes from
 /// the stored plan, the manifest or Ordeal's defaults.
@@ -22,6 +22,8 @@ pub struct RunRequest {
     pub suite_refusals: Vec<String>,
     pub requests: Option<PathBuf>,
     pub known: Vec<String>,
+    /// What `--again` has read from its run.
+    pub again: Option<Vec<BrokenPair>>,
     pub stores: Vec<String>,
     pub plan: Option<PathBuf>,
     pub load: Option<String>,

@@ -54,6 +54,7 @@ pub(crate) fn apply(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanErr
     let file = named_file(request, Some(plan))?;
     plan.settings.requests = file.map(|file| file.display().to_string());
     request.known.iter().for_each(|pair| plan.settings.known.get_or_insert_default().push(pair.clone()));
+    plan.settings.again = request.again.clone().or(plan.settings.again.take());
     if plan.target == URL_TARGET && request.plan.is_none() {
         plan.keys = (KEYS_PER_PAIR * requests_of(plan, None)?.pairs() as u64).clamp(KEYS_MIN, KEYS_MAX);
         plan.rate = None;

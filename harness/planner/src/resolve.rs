@@ -20,7 +20,7 @@ use crate::plan_file::check_ranges;
 use crate::requested::RequestedFaults;
 use crate::schedule::Inputs;
 use crate::stack::Stack;
-use crate::stages::burst;
+use crate::stages::{burst, record};
 use crate::steps::adds_a_node;
 use crate::systems::{System, action_names, build_target, find_target, refuse_compose_flags};
 use crate::workloads::workload_name;
@@ -342,6 +342,7 @@ fn requested_faults(
         None => !plan.is_suite() && !request.is_session,
     };
     if !needs_schedule {
+        request.stages.iter().try_for_each(|names| record::keep_only(plan, names))?;
         plan.joining = request.join.map_or(plan.joining, usize::from);
         return Ok(None);
     }

@@ -130,6 +130,10 @@ impl Brief<'_> {
             self.unbroken_row("history", &format!("{show} --key {key}"))?;
         }
         self.unbroken_row(driver::run_again_label(judgement), &driver::run_again(self.judged, dir))?;
+        let anomalies = Vec::from_iter(judgement.findings.iter().flat_map(|finding| &finding.anomalies));
+        if !anomalies.is_empty() && anomalies.iter().all(|it| it.recurring_pair().is_some()) {
+            self.unbroken_row("test a fix", &format!("ordeal run --again {}", shell_word(&path)))?;
+        }
         if let Some(flags) = self.known_flags() {
             self.unbroken_row("to accept", &flags)?;
         }

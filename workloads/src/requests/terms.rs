@@ -1,13 +1,16 @@
 //! What a plan changes in the races of a file, and in their verdict.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ordeal_core::{FaultStep, INTERRUPTED_WRITES_STAGE, Plan, URL_TARGET};
+use ordeal_core::{BrokenPair, FaultStep, INTERRUPTED_WRITES_STAGE, Plan, URL_TARGET};
 
 use super::file::{Kind, RequestFile};
 use super::judge::FAILED_REQUEST;
 
 pub(super) const LOSE_RESPONSE: &str = "lose-response";
+/// A pass needs so many timed races of each pair.
+pub(super) const RACES_MIN: usize = 15;
 
 #[derive(Clone, Default)]
 pub(super) struct Terms {
@@ -24,9 +27,27 @@ pub(super) struct Terms {
     pub(super) known: Vec<[usize; 2]>,
     /// The pairs of which it only accepts that their requests fail.
     pub(super) failing: Vec<[usize; 2]>,
+    /// With `--again`, the only pairs that race, each with the timed and the steered races that it needs.
+    again: BTreeMap<[usize; 2], Needed>,
+}
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct Needed {
+    pub(super) timed: usize,
+    pub(super) steered: usize,
 }
 
 impl Terms {
+    /// How often a pair must race for a pass; `None` if it does not race.
+    pub(super) fn needed(&self, pair: [usize; 2]) -> Option<Needed> {
+        let own = if self.is_again() { *self.again.get(&pair)? } else { Needed::default() };
+        Some(Needed { timed: own.timed.max(RACES_MIN), ..own })
+    }
+
+    pub(super) fn is_again(&self) -> bool {
+        !self.again.is_empty()
+    }
+
     /// Each pair of `--known` is written as a verdict prints it, with or without its anomaly.
     pub(super) fn of(plan: &Plan, file: &RequestFile) -> Result<Self, String> {
         let steers = plan.settings.steers == Some(true);
@@ -50,6 +71,12 @@ impl Terms {
                 )
             })?;
             if anomaly.trim() == FAILED_REQUEST { terms.failing.push(pair) } else { terms.known.push(pair) }
+        }
+        for BrokenPair { pair, tries, is_steered } in plan.settings.again.iter().flatten() {
+            let gone = || format!("--again: {pair} no longer race in {}", file.name);
+            let needed = terms.again.entry(parse_pair(file, pair).ok_or_else(gone)?).or_default();
+            let count = if *is_steered { &mut needed.steered } else { &mut needed.timed };
+            *count = (*count).max(*tries as usize);
         }
         Ok(terms)
     }

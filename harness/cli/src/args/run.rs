@@ -31,7 +31,7 @@ const FOR_SUITES: &str = "For an ordinary test suite and a Compose file, use `or
 )]
 pub(crate) struct RunArgs {
     /// The operations to run (see `ordeal list workloads`) [default: the target's usual workload]
-    #[arg(required_unless_present_any = ["plan", "target", "load", "requests"])]
+    #[arg(required_unless_present_any = ["plan", "again", "target", "load", "requests"])]
     pub(crate) workload: Option<String>,
     #[command(flatten)]
     pub(crate) cluster: ClusterArgs,
@@ -59,7 +59,7 @@ pub(crate) struct RunArgs {
     #[arg(long, alias = "nemesis", value_name = "SCHEDULE")]
     pub(crate) faults: Option<String>,
     /// Run only these stages (see `ordeal list stages`) [default: all that suit the system]
-    #[arg(long, value_name = "STAGE,…", value_delimiter = ',', conflicts_with_all = ["plan", "upgrade"])]
+    #[arg(long, value_name = "STAGE,…", value_delimiter = ',', conflicts_with = "upgrade")]
     pub(crate) stages: Option<Vec<String>>,
     /// Upgrade the nodes one by one during the load. Versions are names from the manifest's `[versions]`, paths of
     /// programs, or images
@@ -104,6 +104,9 @@ pub(crate) struct RunArgs {
     /// another machine, `--target` names the manifest on this one
     #[arg(hide_short_help = true, long, value_name = "FILE", conflicts_with_all = ["workload", "upgrade", "roll_back"])]
     pub(crate) plan: Option<PathBuf>,
+    /// Ask whether the races that this run has found in a file of requests are fixed. Only those pairs race
+    #[arg(long, value_name = "RUN", conflicts_with_all = ["plan", "workload", "load", "url", "faults", "stages", "upgrade", "known"])]
+    pub(crate) again: Option<PathBuf>,
     /// Print the plan and exit
     #[arg(long)]
     pub(crate) dry_run: bool,

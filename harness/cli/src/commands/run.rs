@@ -1,8 +1,8 @@
 //! `ordeal run` and `ordeal up`. Both return the exit code, which may be that of the user's command.
 
 use ordeal_engine::run::resolve::resolve;
-use ordeal_engine::run::run;
 use ordeal_engine::run::session::{self, SessionOptions};
+use ordeal_engine::run::{again, run};
 use ordeal_engine::{Event, Events, Exit};
 use ordeal_planner::{PlanError, RunRequest, manifest_of};
 use ordeal_targets::{build_images, nearest_stack};
@@ -20,7 +20,11 @@ ordeal: this shell is in the cluster's network. Leave it (exit, or Ctrl-D) to st
     ordeal inject 'partition(NAME)'     ordeal heal          ordeal exec NAME -- ls";
 
 pub(crate) fn main(args: &RunArgs) -> anyhow::Result<u8> {
-    let request = prepared(args.request(), args.cluster.stack.build)?;
+    let request = match &args.again {
+        Some(run) => again::request(run, args.request())?,
+        None => args.request(),
+    };
+    let request = prepared(request, args.cluster.stack.build)?;
     if args.dry_run {
         return print_plan(&request);
     }

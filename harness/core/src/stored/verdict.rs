@@ -102,6 +102,7 @@ stored_fields!(Anomaly, read_details, write_details, {
     explanation: "explanation",
     alternatives: "alternatives",
     race: "race",
+    recurred: "recurred",
     faults_during: "during",
     faults_between: "between",
     fault_at_commit: "at_commit",

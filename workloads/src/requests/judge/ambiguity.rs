@@ -49,7 +49,9 @@ impl<'t> Case<'t> {
 
     /// A new word in the state, which differs from that of some order in only one field of the answer, such as a list.
     fn record_of_failure(&self, spec: &Specification<'t>) -> Option<String> {
-        let is_one = |fields: &Vec<Field>| fields.iter().map(|(read, path)| (read, path.first())).collect::<BTreeSet<_>>().len() == 1;
+        let is_one = |fields: &Vec<Field>| {
+            fields.iter().map(|(read, path)| (read, path.first())).collect::<BTreeSet<_>>().len() == 1
+        };
         let read = self.wrong_read(spec).filter(|it| it.exchange.is_success())?;
         spec.new_word(&read.answer).filter(|_| self.differences(spec).iter().any(is_one))
     }

@@ -240,7 +240,8 @@ impl<'t> Analysis<'t> {
         let is_answer_to_repeat = |own: &Exchange| {
             self.trials.all.iter().any(|trial| match &trial.writes[..] {
                 [one, other] if one.step == other.step && one.step.request == own.step.request => {
-                    [one, other].iter().any(|it| it.is_success()) && [one, other].iter().any(|it| it.status() == own.status())
+                    [one, other].iter().any(|it| it.is_success())
+                        && [one, other].iter().any(|it| it.status() == own.status())
                 }
                 _ => false,
             })
@@ -255,7 +256,10 @@ impl<'t> Analysis<'t> {
             && suspect.case.writes.iter().all(|it| it.exchange.is_success() || !it.exchange.is_refusal());
         Some(match suspect.symptom {
             _ if has_applied_error && is_disturbed => Excused::ErrorInFault,
-            _ if suspect.case.fit == Fit::RefusedButApplied && is_disturbed && self.is_refused_as_repeat(suspect) => {
+            _ if suspect.case.fit == Fit::RefusedButApplied
+                && is_disturbed
+                && self.is_refused_as_repeat(suspect) =>
+            {
                 Excused::RefusedAsRepeat
             }
             _ if may_lag && is_disturbed => Excused::Lag,

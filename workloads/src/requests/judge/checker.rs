@@ -145,9 +145,15 @@ impl<'t> Report<'_, 't> {
             Finding::new(NAME, Verdict::Unknown, doubt)
         } else {
             let keys = count(self.cases().count(), "key");
+            let of_holds = pairs.worth_of_holds().filter(|_| self.analysis.terms.is_again());
             notes.splice(
                 ..0,
-                pairs.worth().into_iter().chain(self.steered()).chain(commits::count(self.analysis)),
+                pairs
+                    .worth()
+                    .into_iter()
+                    .chain(of_holds)
+                    .chain(self.steered())
+                    .chain(commits::count(self.analysis)),
             );
             Finding::new(NAME, Verdict::Valid, format!("an order of its requests explains each of {keys}"))
         };
@@ -229,7 +235,8 @@ impl<'t> Report<'_, 't> {
                 .push("If reads may lag, say by how much, as in `# @settle 200ms`.".to_owned());
             return if spec.file.settle_ms > 0 { anomaly.time_bound() } else { anomaly };
         }
-        if let Proof::Recurred { .. } = proof {
+        if let Proof::Recurred { tries, .. } = proof {
+            anomaly.recurred = Some([tries.hits, tries.runs]);
             anomaly.alternatives.extend(words::way_to_accept(spec, example));
             anomaly.known_as = example.kind().1.map(|pair| words::pair(spec.file, pair));
             // A script can only time its requests.
@@ -370,6 +377,9 @@ impl<'t> Report<'_, 't> {
         }
         if let Some(stateless) = pairs.named(Outcome::NoState) {
             left_out.push(format!("races of {stateless} (no state was found in which both have an effect)"));
+        }
+        if self.analysis.terms.is_again() {
+            left_out.push("the other pairs (`--again` only races those that were broken)".to_owned());
         }
         if let Some(known) = pairs.named(Outcome::Known) {
             left_out.push(format!("races of {known} (accepted by `--known`)"));

@@ -15,11 +15,16 @@ use crate::requests::trial::{Exchange, Purpose, Sequence, Trial, Trials, is_fail
 
 /// For each write and setup that has made a commit: the purpose of its keys, the sequence in which it has made the most,
 /// and their number.
-pub(in crate::requests) fn commits(spec: &Specification<'_>, trials: &Trials) -> Vec<(Purpose, Sequence, usize)> {
+pub(in crate::requests) fn commits(
+    spec: &Specification<'_>,
+    trials: &Trials,
+) -> Vec<(Purpose, Sequence, usize)> {
     let schedules = Schedules::of(spec, trials);
     let writes = schedules.calls().filter(|(it, _)| spec.file.requests[it.pair()[0]].kind == Kind::Write);
-    let whole = trials.of_purpose(Purpose::Creation).filter(|it| it.writes.len() == 1 && it.interruption().is_none());
-    let setups = whole.filter_map(|it| Some((Purpose::Creation, (it.sent(), it.schedule.as_ref()?.effects_of_first()))));
+    let whole =
+        trials.of_purpose(Purpose::Creation).filter(|it| it.writes.len() == 1 && it.interruption().is_none());
+    let setups = whole
+        .filter_map(|it| Some((Purpose::Creation, (it.sent(), it.schedule.as_ref()?.effects_of_first()))));
     let mut most = BTreeMap::<usize, (Purpose, Sequence, usize)>::new();
     for (purpose, (sequence, calls)) in writes.map(|it| (Purpose::Load, it)).chain(setups) {
         let count = calls.iter().filter(|effect| effect.commits()).count();
@@ -33,15 +38,23 @@ pub(in crate::requests) fn commits(spec: &Specification<'_>, trials: &Trials) ->
 
 /// What the reads that name the key show after the healing.
 fn late_state(spec: &Specification<'_>, trial: &Trial) -> State {
-    let shows_key =
-        |it: &&Exchange| spec.file.requests[it.step.request].is_keyed && (it.is_success() || it.status() == Some(404));
-    trial.late.iter().filter(shows_key).map(|it| (it.step.request, spec.answer_at(Moment::Late, it))).collect()
+    let shows_key = |it: &&Exchange| {
+        spec.file.requests[it.step.request].is_keyed && (it.is_success() || it.status() == Some(404))
+    };
+    trial
+        .late
+        .iter()
+        .filter(shows_key)
+        .map(|it| (it.step.request, spec.answer_at(Moment::Late, it)))
+        .collect()
 }
 
 /// Whether an interrupted setup has left what it leaves as a whole, or nothing; `None` if the reads cannot tell.
 fn is_whole_or_absent(spec: &Specification<'_>, trials: &Trials, trial: &Trial) -> Option<bool> {
     let is_undisturbed = |it: &&Trial| it.interruption().is_none() && it.sequence([]) == trial.sequence([]);
-    let states = Vec::from_iter(trials.of_purpose(Purpose::Creation).filter(is_undisturbed).map(|it| late_state(spec, it)));
+    let states = Vec::from_iter(
+        trials.of_purpose(Purpose::Creation).filter(is_undisturbed).map(|it| late_state(spec, it)),
+    );
     let is_steady = states.iter().all(|state| states.iter().filter(|it| *it == state).count() >= KEYS_MIN);
     let own = late_state(spec, trial);
     let fits = |state: &State| own.iter().all(|(read, answer)| state.get(read) == Some(answer));
@@ -51,7 +64,8 @@ fn is_whole_or_absent(spec: &Specification<'_>, trials: &Trials, trial: &Trial) 
 /// Whether a key turns its last write away, although fresh keys get another answer.
 fn is_blocked(trials: &Trials, trial: &Trial) -> bool {
     let Some(last) = &trial.last else { return false };
-    let mut usual = trials.of_purpose(Purpose::Probe).flat_map(|it| &it.last).filter(|it| it.step == last.step);
+    let mut usual =
+        trials.of_purpose(Purpose::Probe).flat_map(|it| &it.last).filter(|it| it.step == last.step);
     (last.is_busy() || is_failure(last.status())) && usual.all(|it| it.status() != last.status())
 }
 
@@ -102,8 +116,13 @@ pub(super) fn cause(file: &RequestFile, trial: &Trial) -> Option<String> {
 fn met(analysis: &Analysis<'_>) -> BTreeSet<(usize, Interruption)> {
     let Analysis { spec, trials, .. } = analysis;
     let writes = analysis.cases_of_load().map(|case| case.trial).filter(|it| it.last.is_some());
-    let setups = trials.of_purpose(Purpose::Creation).filter(|it| is_whole_or_absent(spec, trials, it).is_some());
-    writes.chain(setups).filter_map(Trial::interruption).map(|(fault, write)| (write.step.request, fault)).collect()
+    let setups =
+        trials.of_purpose(Purpose::Creation).filter(|it| is_whole_or_absent(spec, trials, it).is_some());
+    writes
+        .chain(setups)
+        .filter_map(Trial::interruption)
+        .map(|(fault, write)| (write.step.request, fault))
+        .collect()
 }
 
 /// How many of the possible faults were tried, if any.
@@ -121,5 +140,7 @@ pub(super) fn spared(analysis: &Analysis<'_>) -> Option<String> {
     spared.retain(|&request| file.requests[request].method != "GET");
     spared.retain(|write| met.iter().all(|(hit, _)| hit != write));
     let names = words::first_few(spared.iter().map(|&write| format!("`{}`", file.requests[write].name)))?;
-    Some(format!("faults at the commits of {names} (none was seen at the store, no read names the key, or the time was up)"))
+    Some(format!(
+        "faults at the commits of {names} (none was seen at the store, no read names the key, or the time was up)"
+    ))
 }

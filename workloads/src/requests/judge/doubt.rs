@@ -7,12 +7,13 @@ use super::ambiguity::Ambiguity;
 use super::analysis::Analysis;
 use super::breakdown::Breakdown;
 use super::masks::{Field, Hidden};
-use super::pairs::{Outcome, Pairs, RACES_MIN};
+use super::pairs::{Outcome, Pairs};
 use super::spec::Moment;
 use super::suspect::{Suspect, Symptom};
 use super::{commits, words};
 use crate::requests::file::Kind;
 use crate::requests::file::template::written_path;
+use crate::requests::terms::RACES_MIN;
 use crate::requests::trial::{Exchange, Purpose, Silence, Trial};
 
 /// A number is the place of a request in its file.
@@ -157,6 +158,11 @@ impl<'a, 't> Doubt<'a, 't> {
                 let remedy = words::downtime(analysis.trials).unwrap_or_else(|| {
                     format!("raise {flags}, or `--op-timeout` if many requests got no answer")
                 });
+                if terms.is_again() {
+                    return format!(
+                        "{pairs} raced too seldom, or without a hold, to show that the race is gone; {remedy}"
+                    );
+                }
                 format!("{pairs} raced fewer than {RACES_MIN} times, which would miss most bugs; {remedy}")
             }
         }

@@ -49,7 +49,9 @@ impl Excused {
             Excused::ErrorInFault => {
                 (&SERIAL, Allowed("During a fault, GraphQL's `errors` leave the outcome open"))
             }
-            Excused::RefusedAsRepeat => (&SERIAL, Allowed("A repeat of a request with its id gets the same status")),
+            Excused::RefusedAsRepeat => {
+                (&SERIAL, Allowed("A repeat of a request with its id gets the same status"))
+            }
             Excused::OddAnswer => (&SERIAL, Allowed("`# @strict` makes that a violation")),
             Excused::Loose => {
                 (&DURABLE, Undecidable("Only times or the order of a list differ, which a fault may change"))

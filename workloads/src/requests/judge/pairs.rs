@@ -12,9 +12,6 @@ use super::words;
 use crate::requests::file::Kind;
 use crate::requests::trial::Sequence;
 
-/// A pass needs so many timed races of each pair.
-pub(in crate::requests) const RACES_MIN: usize = 15;
-
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Outcome {
     Held,
@@ -31,6 +28,7 @@ pub(super) enum Outcome {
 struct Row {
     name: String,
     races: usize,
+    held: usize,
     wrong_keys: usize,
     outcome: Outcome,
 }
@@ -62,7 +60,7 @@ pub(in crate::requests) fn races(analysis: &Analysis<'_>) -> BTreeMap<[usize; 2]
     }
     races.retain(|pair, _| pair.iter().any(|&it| spec.file.requests[it].kind == Kind::Write));
     races.extend(spec.samples.keys().filter(|it| spec.refuses_second_setup(it)).map(|it| (it.pair(), 0)));
-    races.retain(|pair, _| !analysis.terms.known.contains(pair));
+    races.retain(|pair, _| !analysis.terms.known.contains(pair) && analysis.terms.needed(*pair).is_some());
     for case in analysis.cases_of_load().filter(|case| is_race(spec, case)) {
         races.entry(case.pair()).and_modify(|count| *count += 1);
     }
@@ -80,12 +78,14 @@ impl Pairs {
         }
         let row = |pair: [usize; 2]| {
             let fits = by_pair.get(&pair).map_or(&[][..], Vec::as_slice);
+            let needed = analysis.terms.needed(pair).unwrap_or_default();
+            let held = analysis.cases_of_load().filter(|it| it.trial.was_held() && it.pair() == pair).count();
             let outcome = match races.get(&pair) {
                 _ if analysis.terms.known.contains(&pair) => Outcome::Known,
                 _ if broken.contains(&pair) => Outcome::Broken,
                 _ if unconfirmed.contains(&pair) => Outcome::Unconfirmed,
-                None => Outcome::NoState,
-                Some(..RACES_MIN) => Outcome::FewRaces,
+                None if !analysis.terms.is_again() => Outcome::NoState,
+                timed if timed < Some(&needed.timed) || held < needed.steered => Outcome::FewRaces,
                 _ if fits.contains(&Fit::AnswerOnly) => Outcome::OddAnswers,
                 _ => Outcome::Held,
             };
@@ -93,6 +93,7 @@ impl Pairs {
             Row {
                 name: words::pair(file, pair),
                 races: races.get(&pair).copied().unwrap_or(0),
+                held,
                 wrong_keys,
                 outcome,
             }
@@ -104,6 +105,7 @@ impl Pairs {
         pairs.extend(
             races.keys().chain(&analysis.terms.known).filter(|it| file.requests[it[0]].kind == Kind::Setup),
         );
+        pairs.retain(|pair| analysis.terms.needed(*pair).is_some());
         Pairs(pairs.into_iter().map(row).collect())
     }
 
@@ -125,6 +127,15 @@ impl Pairs {
             races.len(),
             self.0.len(),
             Share { hits: 0, runs: fewest as u32 }.in_words()
+        ))
+    }
+
+    /// For `--again`, which rate of failure the steered races exclude; `None` if a pair had none.
+    pub(super) fn worth_of_holds(&self) -> Option<String> {
+        let fewest = self.0.iter().map(|row| row.held).min().filter(|held| *held > 0)?;
+        let share = Share { hits: 0, runs: fewest as u32 }.in_words();
+        Some(format!(
+            "each pair also raced at least {fewest} times with a held request. That share is {share}"
         ))
     }
 

@@ -55,7 +55,10 @@ pub(super) const DURABLE: Rule = Rule {
 pub(super) const WHOLE: Rule = Rule {
     sentence: "An interrupted request takes effect wholly or not at all",
     anomalies: &["half-applied"],
-    causes: &[Cause::Plain("one request commits twice"), Cause::Plain("repeats a commit whose answer was lost")],
+    causes: &[
+        Cause::Plain("one request commits twice"),
+        Cause::Plain("repeats a commit whose answer was lost"),
+    ],
     evidence: "interrupted write(s)",
 };
 const RECOVERED: Rule = Rule {

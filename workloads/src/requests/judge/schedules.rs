@@ -51,7 +51,8 @@ impl<'t> Schedules<'t> {
 
     /// Each request that was sent first, with what its calls have done.
     pub(super) fn calls(&self) -> impl Iterator<Item = (Sequence, Vec<CallEffect>)> {
-        let sequence = |(lead, first): &(Vec<RequestStep>, _)| Sequence { lead: lead.clone(), writes: vec![*first] };
+        let sequence =
+            |(lead, first): &(Vec<RequestStep>, _)| Sequence { lead: lead.clone(), writes: vec![*first] };
         self.calls.iter().map(move |(sent, calls)| (sequence(sent), calls.clone()))
     }
 

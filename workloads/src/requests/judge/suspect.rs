@@ -166,7 +166,11 @@ fn flaw_with_fault(spec: &Specification<'_>, case: &Case<'_>, flaw: Flaw, is_lat
         {
             Flaw::LostWrite
         }
-        Flaw::WrongState if case.writes.iter().any(|it| !it.is_known) || case.trial.interruption().is_some() => Flaw::HalfApplied,
+        Flaw::WrongState
+            if case.writes.iter().any(|it| !it.is_known) || case.trial.interruption().is_some() =>
+        {
+            Flaw::HalfApplied
+        }
         Flaw::WrongState | Flaw::BothAccepted if case.trial.has_rested() => Flaw::LostWrite,
         other => other,
     }

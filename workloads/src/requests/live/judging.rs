@@ -16,7 +16,7 @@ use crate::requests::file::Kind;
 use crate::requests::judge::analysis::Analysis;
 use crate::requests::judge::case::{self, READ_ATTEMPTS};
 use crate::requests::judge::evidence::{MissingEvidence, Need};
-use crate::requests::judge::pairs::{self, RACES_MIN};
+use crate::requests::judge::pairs;
 use crate::requests::judge::rest;
 use crate::requests::judge::spec::Specification;
 use crate::requests::terms::Terms;
@@ -85,7 +85,7 @@ impl BatchSource for Judging {
         let file = Arc::clone(&self.replays.session.file);
         let spec = Specification::of(&file, trials);
         let batch = match self.stage {
-            Stage::Steering => self.steering.next(&spec, trials, scenarios).or_else(|| {
+            Stage::Steering => self.steering.next(&spec, trials, scenarios, &self.terms).or_else(|| {
                 self.stage = Stage::Races;
                 self.deadline += self.steering.begun.elapsed();
                 self.terms.has_faults.then(|| Batch::AtOnce(Vec::new()))
@@ -227,7 +227,8 @@ impl Judging {
         for (pair, count) in pairs::races(analysis) {
             let own =
                 scenarios.iter().filter(|it| it.pair() == pair && pairs::is_contested(analysis.spec, it));
-            let lacking = if count < RACES_MIN { RACES_MIN - count + SPARE_ATTEMPTS } else { 0 };
+            let needed = self.terms.needed(pair).map_or(0, |it| it.timed);
+            let lacking = if count < needed { needed - count + SPARE_ATTEMPTS } else { 0 };
             races.extend(BTreeSet::from_iter(own).iter().cycle().take(lacking).map(|it| (*it).clone()));
         }
         races.truncate(self.spare_keys);

@@ -186,7 +186,9 @@ impl BatchSource for Learning {
         let rests =
             if self.terms.has_faults { tour::with_rests(&file, &prefixes, reads) } else { Vec::new() };
         let others = [&setups[..], &setups, &rests].concat();
-        let scenarios = tour::scenarios(&spec, &prefixes, reads, &self.terms.known, others, &mut self.rng);
+        let mut scenarios =
+            tour::scenarios(&spec, &prefixes, reads, &self.terms.known, others, &mut self.rng);
+        scenarios.retain(|it| self.terms.needed(it.pair()).is_some());
         self.replays.preparation.get_or_init(|| Preparation { scenarios, tours, probe });
         Ok(None)
     }

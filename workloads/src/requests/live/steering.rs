@@ -13,7 +13,8 @@ use crate::requests::judge::evidence::Placement;
 use crate::requests::judge::pairs::is_contested;
 use crate::requests::judge::schedules::{Schedules, without_later_writes};
 use crate::requests::judge::spec::Specification;
-use crate::requests::trial::{Hold, Purpose, RequestStep, Sequence, Trials};
+use crate::requests::terms::Terms;
+use crate::requests::trial::{Hold, Purpose, RequestStep, Sequence, Trial, Trials};
 
 /// No likely schedule begins after the first of these times, and no other one after the second.
 const LIKELY_TIME: Duration = Duration::from_secs(120);
@@ -41,15 +42,26 @@ impl Steering {
         spec: &Specification<'_>,
         trials: &Trials,
         scenarios: &[Sequence],
+        terms: &Terms,
     ) -> Option<Batch> {
         let schedules = Schedules::of(spec, trials);
         let mut open = Vec::new();
         for (race, first) in races(spec, scenarios) {
-            let holds =
-                schedules.holds(race, first).into_iter().filter(|(_, hold)| !schedules.is_tried(race, *hold));
-            open.extend(holds.map(|(rank, hold)| (rank, (race.clone(), hold))));
+            let is_held = |it: &&Trial| it.was_held() && it.scenario().pair() == race.pair();
+            let needed = terms.needed(race.pair()).map_or(0, |it| it.steered);
+            let lacks_tries = needed > 0 && trials.of_purpose(Purpose::Load).filter(is_held).count() < needed;
+            for (rank, hold) in schedules.holds(race, first) {
+                let schedule = (race.clone(), hold);
+                let attempts = self.attempts.get(&schedule).copied().unwrap_or(0);
+                if !schedules.is_tried(race, hold) && attempts < ATTEMPTS {
+                    open.push((rank, schedule));
+                } else if schedules.is_tried(race, hold) && lacks_tries && rank != HoldRank::Other {
+                    // The likely holds take turns.
+                    open.push((HoldRank::Commit, schedule));
+                }
+            }
         }
-        open.retain(|(_, schedule)| self.attempts.get(schedule).is_none_or(|count| *count < ATTEMPTS));
+        open.sort_by_cached_key(|(_, schedule)| self.attempts.get(schedule).copied());
         let rank = open.iter().map(|(rank, _)| *rank).min()?;
         if self.keys == 0
             || self.begun.elapsed() >= if rank == HoldRank::Other { OTHERS_TIME } else { LIKELY_TIME }

@@ -67,6 +67,12 @@ fn a_held_request_shows_its_statements_and_a_lock_passes_every_schedule() {
         [1, 1, 3],
         "{printed}"
     );
+    folder.call("run --again broken --out still").exits(1).prints("--again still");
+    folder
+        .call("run --again broken -o trait=locked --out fixed")
+        .exits(0)
+        .prints("times with a held request");
+    folder.call("run --again fixed").exits(2).says("--plan");
     folder.call("check broken").exits(1).prints("B: DECRBY coins:*");
     folder.call("run --target . --faults none --for 2s --out locked").exits(0).says("schedules");
     assert!(folder.read("locked/history.jsonl").contains("SET lock:*"));
