@@ -67,6 +67,8 @@ pub enum RaceOffset {
         call: Option<usize>,
         /// How long the second takes alone.
         usual: Duration,
+        /// How long a write's jobs may run after its answer. Their calls count as its own.
+        settle: Duration,
     },
 }
 

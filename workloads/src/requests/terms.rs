@@ -28,7 +28,7 @@ pub(super) struct Terms {
     /// The pairs of which it only accepts that their requests fail.
     pub(super) failing: Vec<[usize; 2]>,
     /// With `--again`, the only pairs that race, each with the timed and the steered races that it needs.
-    again: BTreeMap<[usize; 2], Needed>,
+    pub(super) again: BTreeMap<[usize; 2], Needed>,
 }
 
 #[derive(Clone, Copy, Default)]

@@ -115,3 +115,17 @@ fn a_write_meets_its_fault_at_the_chosen_commit() {
         assert_eq!(call("GET c"), [Pass; 2]);
     }
 }
+
+#[test]
+fn a_commit_belongs_to_the_request_that_has_made_its_changes() {
+    let gate = Gate::default();
+    let mut connection = gate.connection();
+    let mut transaction =
+        |key| ["MULTI", &format!("SET session:{key} 1"), "EXEC"].map(|it| send(&mut connection, it));
+    gate.listen(true);
+    transaction("w7");
+    gate.listen(false);
+    gate.interrupt(KEY.into(), Interruption { commit: 0, kind: CommitFault::Fail });
+    assert_eq!(transaction("w7"), [Handling::Pass; 3]);
+    assert_eq!(transaction(KEY), [Handling::Pass, Handling::Pass, Handling::Reset]);
+}

@@ -236,3 +236,20 @@ fn final_reads_are_repeated_if_a_late_write_comes_between_them() {
     let last = history.iter().skip_while(|event| event["value"] != "final-reads");
     assert_eq!(last.filter(|event| event["f"] == "read" && event["type"] == "ok").count(), 4);
 }
+
+#[test]
+fn a_stored_plan_keeps_the_faults_of_the_chosen_stage_and_loses_the_time_of_the_others() {
+    need_sandbox();
+    let folder = Folder::new();
+    let whole = folder.call("run claims --seed 1 --dry-run").exits(0).stdout;
+    folder.write("plan.json", &whole);
+    let part = folder.call("run --plan plan.json --stages split --dry-run").exits(0).stdout;
+    let [whole, part] = [whole, part].map(|plan| ordeal_core::stored::plan(&plan).unwrap());
+    let untimed = |step: &ordeal_core::FaultStep| ordeal_core::FaultStep { at_ms: 0, ..step.clone() };
+    let of_split = whole.faults.iter().filter(|step| step.marks.stage.as_deref() == Some("split"));
+    assert_eq!(Vec::from_iter(part.faults.iter().map(untimed)), Vec::from_iter(of_split.map(untimed)));
+    assert!(
+        part.faults.last().unwrap().end_ms() <= part.duration_ms && part.duration_ms < whole.duration_ms / 4
+    );
+    folder.call("run --plan plan.json --stages splat").exits(2).says("the plan has no stage `splat`");
+}

@@ -11,7 +11,7 @@ use std::time::Duration;
 use ordeal_core::{Ask, Op, Race, RaceOffset};
 use ordeal_os::mutex;
 use tokio::sync::{Notify, oneshot};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// A worker waits for the other one for this many latencies, within these bounds. A slow system raises the upper one.
 const WAIT_LATENCIES: u32 = 4;
@@ -59,6 +59,9 @@ pub(super) struct Rival {
     pub(super) f: String,
     start: Option<oneshot::Sender<()>>,
     ended: oneshot::Receiver<()>,
+    ended_at: Option<Instant>,
+    /// How long the jobs of a write may run after it.
+    pub(super) settle: Duration,
     wait: Duration,
 }
 
@@ -68,8 +71,10 @@ impl Rival {
         self.start = None;
     }
 
+    /// Whether its write or that one's jobs may be running.
     pub(super) fn is_running(&mut self) -> bool {
         self.ended.try_recv() == Err(oneshot::error::TryRecvError::Empty)
+            || self.ended_at.get_or_insert_with(Instant::now).elapsed() < self.settle
     }
 
     /// Waits until its write has ended, unless that hangs.
@@ -122,10 +127,10 @@ impl Rendezvous {
         let (running, ended) = oneshot::channel();
         let wait_max = WAIT_MAX.max(usual * WAIT_LATENCIES);
         let wait = (latency * WAIT_LATENCIES).clamp(WAIT_MIN, wait_max);
-        let (delay, wait) = match race.offset {
-            RaceOffset::Share(share) => (latency.min(wait_max).mul_f64(share), wait),
-            RaceOffset::Time(time) => (time, wait),
-            RaceOffset::AtCall { .. } => (Duration::ZERO, wait_max),
+        let (delay, wait, settle) = match race.offset {
+            RaceOffset::Share(share) => (latency.min(wait_max).mul_f64(share), wait, Duration::ZERO),
+            RaceOffset::Time(time) => (time, wait, Duration::ZERO),
+            RaceOffset::AtCall { settle, .. } => (Duration::ZERO, wait_max, settle),
         };
         let (starter, start) =
             matches!(race.offset, RaceOffset::AtCall { .. }).then(oneshot::channel).unzip();
@@ -139,7 +144,7 @@ impl Rendezvous {
         mutex::lock(&self.invitations).push((places, invitation));
         self.posted.notify_waiters();
         let f = timeout(wait, acceptance).await.ok()?.ok()?;
-        Some(Rival { f, start: starter, ended, wait })
+        Some(Rival { f, start: starter, ended, ended_at: None, settle, wait })
     }
 
     /// Waits for an invitation to a worker at this place, and takes it. It may be cancelled.

@@ -110,12 +110,13 @@ impl Steering {
         }
         self.gate.admit_second();
         second.start();
-        let waits =
-            |since: Instant| self.gate.is_waiting(SILENCE + 2 * usual) || since.elapsed() >= HOLD_MAX + usual;
+        let settle = second.settle;
+        let silence = SILENCE + 2 * usual + settle;
+        let waits = |since: Instant| self.gate.is_waiting(silence) || since.elapsed() >= HOLD_MAX + usual;
         while is_held && second.is_running() && !waits(held) {
             sleep(POLL).await;
         }
-        let has_succeeded = *first.borrow() == Some(EventKind::Ok);
+        let has_succeeded = *first.borrow() == Some(EventKind::Ok) && settle.is_zero();
         if has_succeeded {
             self.gate.disown();
         }
@@ -132,6 +133,9 @@ impl Steering {
         }
         while is_first_running() || second.is_running() {
             sleep(POLL).await;
+        }
+        if is_held && !settle.is_zero() {
+            sleep(settle).await;
         }
         Schedule { held_ms, ..self.gate.finish() }
     }

@@ -1,7 +1,5 @@
 //! Keys that no order explains, but that a correct service may leave on purpose. Only its owner can say which it is.
 
-use std::collections::BTreeSet;
-
 use super::case::{Case, Fit};
 use super::masks::{Field, ITEMS, leaves};
 use super::spec::{Specification, State};
@@ -11,8 +9,8 @@ pub(super) enum Ambiguity {
     Merged,
     /// The state or an answer has this word, which no replay has. The service may record that it was busy.
     NewWord(String),
-    /// An interrupted write has left this word, which no replay has, and has changed nothing beside it.
-    Recorded(String),
+    /// An interrupted write has changed only one field, as the record of a failure or of its reversal would.
+    Recorded,
     /// A write adds several items to a list, and only their order differs. The list may be a log of its steps.
     Interleaved,
 }
@@ -25,7 +23,7 @@ impl<'t> Case<'t> {
             return None;
         }
         if !self.racing().all(|it| it.exchange.is_decided()) {
-            return self.record_of_failure(spec).map(Ambiguity::Recorded);
+            return self.may_record_failure(spec).then_some(Ambiguity::Recorded);
         }
         let racing: [_; 2] = Vec::from_iter(self.racing().map(|it| it.exchange)).try_into().ok()?;
         let may_be_merged = match self.fit {
@@ -47,13 +45,21 @@ impl<'t> Case<'t> {
         (is_announced || racing.iter().any(|it| it.is_busy())).then_some(Ambiguity::NewWord(word))
     }
 
-    /// A new word in the state, which differs from that of some order in only one field of the answer, such as a list.
-    fn record_of_failure(&self, spec: &Specification<'t>) -> Option<String> {
-        let is_one = |fields: &Vec<Field>| {
-            fields.iter().map(|(read, path)| (read, path.first())).collect::<BTreeSet<_>>().len() == 1
-        };
-        let read = self.wrong_read(spec).filter(|it| it.exchange.is_success())?;
-        spec.new_word(&read.answer).filter(|_| self.differences(spec).iter().any(is_one))
+    /// Whether some order differs from the state in only one field of an answer, which has a new word, or is a list that
+    /// no order gives.
+    fn may_record_failure(&self, spec: &Specification<'t>) -> bool {
+        let Some(read) = self.wrong_read(spec).filter(|it| it.exchange.is_success()) else { return false };
+        let top = |(read, path): &Field| (*read, path.first().cloned());
+        let differences = self.differences(spec);
+        differences.iter().any(|fields| {
+            let Some(first) = fields.first().filter(|first| fields.iter().all(|it| top(it) == top(first)))
+            else {
+                return false;
+            };
+            let is_list = fields.iter().any(|(_, path)| path.iter().any(|part| part == ITEMS));
+            let is_unlike_all = differences.iter().all(|other| other.iter().any(|it| top(it) == top(first)));
+            (is_list && is_unlike_all) || spec.new_word(&read.answer).is_some()
+        })
     }
 
     /// A new word in the answer to a write that has taken effect. It may be a refusal, as in a redirect to an error page.

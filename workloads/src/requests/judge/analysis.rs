@@ -92,7 +92,7 @@ impl<'t> Analysis<'t> {
             match (symptom, &missing) {
                 (None, _) => analysis.explained.push(case),
                 (Some(_), Some(_)) => analysis.unreplayed += 1,
-                (Some(symptom), None) => analysis.suspects.push(Suspect::of(spec, case, symptom)),
+                (Some(symptom), None) => analysis.suspects.push(Suspect::of(spec, case, symptom, terms)),
             }
             wanted.extend(missing);
         }

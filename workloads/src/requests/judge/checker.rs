@@ -229,6 +229,15 @@ impl<'t> Report<'_, 't> {
             keys,
         );
         anomaly.fault_at_commit = commits::cause(spec.file, case.trial);
+        if anomaly.fault_at_commit.is_some() {
+            anomaly.alternatives.extend(words::way_to_accept(spec, example));
+        }
+        if example.repaired_ns.is_some() {
+            let seconds = self.analysis.terms.patience.as_secs();
+            anomaly
+                .alternatives
+                .push(format!("If a job repairs that after more than {seconds} s, raise `--ready-timeout`."));
+        }
         if flaw == Flaw::StaleRead {
             anomaly
                 .alternatives

@@ -190,9 +190,9 @@ fn describe_unconfirmed<'t>(analysis: &Analysis<'t>, suspect: &Suspect<'t>, keys
             Ambiguity::NewWord(word) => {
                 format!("No replay has shown `{word}`. If requests at once may leave that, give `--known`")
             }
-            Ambiguity::Recorded(word) => format!(
-                "A write was interrupted, and no replay has shown `{word}`. If that records the failure, `@ignore` its list"
-            ),
+            Ambiguity::Recorded => {
+                "A write was interrupted. If the service records or reverses such writes, `@ignore` that record".to_owned()
+            }
             Ambiguity::Interleaved => {
                 "If the items of two requests may alternate, add `# @unordered` for that list".to_owned()
             }

@@ -8,6 +8,7 @@ use super::evidence::{MissingEvidence, Need};
 use super::repeats::Repeat;
 use super::spec::Specification;
 use crate::requests::file::Kind;
+use crate::requests::terms::Terms;
 use crate::requests::trial::{Exchange, Purpose, Sequence};
 
 /// A key that is only wrong after the healing, or that refuses a write, must stay so for this long. A queue may still be
@@ -52,6 +53,8 @@ pub(super) struct Suspect<'t> {
     pub(super) flaw_with_fault: Flaw,
     /// Whether only the reads after the healing show it.
     pub(super) is_late: bool,
+    /// Until when a job may still complete or undo its interrupted write, if one may.
+    pub(super) repaired_ns: Option<u64>,
     /// The age of the key when it was first seen to be wrong.
     pub(super) age_ns: u64,
     /// Whether only times or the order of lists show it.
@@ -62,7 +65,7 @@ pub(super) struct Suspect<'t> {
 }
 
 impl<'t> Suspect<'t> {
-    pub(super) fn of(spec: &Specification<'t>, case: Case<'t>, symptom: Symptom<'t>) -> Self {
+    pub(super) fn of(spec: &Specification<'t>, case: Case<'t>, symptom: Symptom<'t>, terms: &Terms) -> Self {
         let trial = case.trial;
         let is_late = case.fit.is_wrong() && !case.fit_with(spec, &Vec::from_iter(&case.early)).is_wrong();
         let first_late = trial.late.iter().take(case.late.len()).next_back();
@@ -75,8 +78,11 @@ impl<'t> Suspect<'t> {
         let is_constant =
             |fields: &Vec<_>| !fields.is_empty() && !fields.iter().any(|it| spec.is_changing(it));
         let is_loose = case.is_loosely_explained(spec);
+        let interrupted = trial.writes.iter().filter(|it| !it.is_decided() && case.fit.is_wrong());
+        let interrupted_ns = interrupted.map(|it| it.ended_ns).max().filter(|_| terms.interrupts_commits);
         Suspect {
             flaw,
+            repaired_ns: interrupted_ns.map(|ns| ns + terms.patience.as_nanos() as u64),
             flaw_with_fault: flaw_with_fault(spec, &case, flaw, is_late),
             is_late,
             age_ns: decisive.map_or(0, |it| trial.age_ns(it)).max(SECOND_NS),
@@ -109,13 +115,14 @@ impl<'t> Suspect<'t> {
             && self.case.changes(spec).all(|it| spec.is_visible(it.exchange.step.request))
     }
 
-    /// Another read, if only a late one shows it.
+    /// Another read, if only a late one shows it, or a job may repair it.
     pub(super) fn read_lack(&self, now_ns: u64) -> Option<MissingEvidence<'t>> {
         let Case { trial, late, .. } = &self.case;
-        let due_ns = trial.late.first()?.ended_ns + LASTING_NS;
+        let lasting_ns = self.is_late.then_some(trial.late.first()?.ended_ns + LASTING_NS);
+        let due_ns = lasting_ns.max(self.repaired_ns)?;
         let need = Need::Reread(trial, Duration::from_nanos(due_ns.saturating_sub(now_ns)));
         let has_lasted = late.iter().any(|read| read.exchange.ended_ns >= due_ns);
-        (self.is_late && !has_lasted).then(|| MissingEvidence { need, sequence: self.case.trial.scenario() })
+        (!has_lasted).then(|| MissingEvidence { need, sequence: self.case.trial.scenario() })
     }
 
     pub(super) fn fits_no_order(&self) -> bool {

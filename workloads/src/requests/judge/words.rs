@@ -214,7 +214,7 @@ pub(super) fn way_to_accept<'t>(
         format!("`# @{directive} {}` above `{}`", written_path(path), spec.file.requests[*read].name)
     };
     Some(format!(
-        "If a race may have this result, put {}.",
+        "If this result is intended, put {}.",
         Vec::from_iter(fields.iter().map(line)).join(" and ")
     ))
 }

@@ -273,7 +273,8 @@ impl Jobs {
 
     /// Returns a write of the race, because only that is given to [`Generator::arrange`].
     fn prepare_race(&mut self, job: usize, mut steps: [RequestStep; 2], aim: Aim) -> Option<Op> {
-        let offset = timing::arrange(&mut steps, aim, &lock(&self.trials), &mut self.rng);
+        let settle = Duration::from_millis(self.session.file.settle_ms);
+        let offset = timing::arrange(&mut steps, aim, settle, &lock(&self.trials), &mut self.rng);
         let [first, second] = steps.map(|step| self.op(job, Role::Write, step));
         let (first, second) = first.zip(second)?;
         let is_read = self.session.file.requests[steps[0].request].kind == Kind::Read;

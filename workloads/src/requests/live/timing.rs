@@ -13,6 +13,8 @@ const SLOWER: f64 = 1.15;
 const STEP: Duration = Duration::from_micros(200);
 const FASTER: f64 = 0.995;
 const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// Each schedule waits several times for the jobs of its requests, so slower ones are not steered.
+const STEERED_SETTLE_MAX: Duration = Duration::from_secs(1);
 /// A timer ends about this much too late.
 const TIMER_LAG: Duration = Duration::from_millis(1);
 
@@ -30,11 +32,18 @@ pub(super) enum Aim {
 
 /// Orders the requests of a race, and returns how much later the second is sent. Some races begin together, some end
 /// together, and in the others the second begins anywhere within the first.
-pub(super) fn arrange(steps: &mut [RequestStep; 2], aim: Aim, trials: &Trials, rng: &mut Rng) -> RaceOffset {
+pub(super) fn arrange(
+    steps: &mut [RequestStep; 2],
+    aim: Aim,
+    settle: Duration,
+    trials: &Trials,
+    rng: &mut Rng,
+) -> RaceOffset {
     let latency = |step: RequestStep| Duration::from_nanos(trials.latency_ns(step.request));
     if let Aim::Repeat(Placement { hold: Some(Hold { first, call }), .. }) = aim {
         steps.sort_by_key(|step| *step != first);
-        return RaceOffset::AtCall { call, usual: latency(steps[1]) };
+        let settle = if settle <= STEERED_SETTLE_MAX { settle } else { Duration::ZERO };
+        return RaceOffset::AtCall { call, usual: latency(steps[1]), settle };
     }
     let share = rng.below(100) as f64 / 100.0;
     let draw = rng.below(10);

@@ -86,7 +86,21 @@ fn a_lost_answer_to_a_commit_shows_a_retry_that_has_a_second_effect() {
         folder.call(&format!("run --target . --stages interrupted-writes -o trait={name} --out {name}"))
     };
     run("bug-retry").exits(1).prints("`spend` lost the store's answer to its commit no. 1, `DECRBY coins:*`");
-    run("atomic").exits(0).prints("writes met 3 of 3 faults at their commits");
+    run("atomic").exits(0).prints("writes met 6 of 6 faults at their commits");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_lock_that_stays_and_half_a_setup_leave_the_run_undecided() {
+    let folder = folder();
+    for (name, damage) in
+        [("locked", "A lock may have been left"), ("bug-two-steps", "neither the whole setup nor none")]
+    {
+        let command = format!(
+            "run --target . --stages interrupted-writes --op-timeout 1s -o trait={name} --out {name}"
+        );
+        folder.call(&command).exits(3).prints(damage);
+    }
 }
 
 #[test]

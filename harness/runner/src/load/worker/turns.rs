@@ -37,11 +37,12 @@ impl Worker<'_> {
         let mut exploring = steering.and_then(|it| it.schedules.try_lock().ok());
         let schedules = exploring.as_deref_mut().and_then(Option::as_mut);
         if schedules.is_some() {
-            race.offset = RaceOffset::AtCall { call: None, usual: latency.max(usual) };
+            race.offset =
+                RaceOffset::AtCall { call: None, usual: latency.max(usual), settle: Duration::ZERO };
         }
         let rival = self.source.rendezvous.invite(self.ask(), &race, latency, usual).await;
         let Some(rival) = rival else { return self.send(&race.first).await };
-        let (RaceOffset::AtCall { call, usual }, Some(steering)) = (race.offset, steering) else {
+        let (RaceOffset::AtCall { call, usual, .. }, Some(steering)) = (race.offset, steering) else {
             self.send(&race.first).await?;
             rival.finish().await;
             return Ok(());
@@ -71,8 +72,12 @@ impl Worker<'_> {
         steering.listen().await;
         steering.gate.arm(key_of(first), call);
         let (end, ended) = watch::channel(None);
+        let settle = rival.settle;
         let first = async {
             let kind = self.invoke(first).await.map(|ended| ended.kind);
+            if !settle.is_zero() {
+                tokio::time::sleep(settle).await;
+            }
             end.send_replace(Some(*kind.as_ref().unwrap_or(&EventKind::Info)));
             kind
         };
