@@ -66,8 +66,7 @@ struct SteeredRace {
     owners: BTreeMap<u64, Racer>,
     /// The connections on which a request has made a change, and has not committed it.
     transactions: BTreeSet<u64>,
-    /// Those of the calls in this phase. A request only polls while it repeats them.
-    shapes: BTreeSet<u64>,
+    /// The time of the last call, or the start of the phase.
     progressed: Instant,
     /// The connection of the last call, until that has an answer.
     unanswered: Option<(u64, Instant)>,
@@ -104,7 +103,6 @@ impl Gate {
             parked: None,
             owners: BTreeMap::new(),
             transactions: BTreeSet::new(),
-            shapes: BTreeSet::new(),
             progressed: Instant::now(),
             unanswered: None,
         });
@@ -122,7 +120,8 @@ impl Gate {
         }
     }
 
-    /// Whether the running request waits for a lock of the store, or has made no new kind of call for this long.
+    /// Whether the running request waits for a lock of the store, or has made no call for this long. One that polls a lock
+    /// goes on, because that lock may expire.
     pub fn is_waiting(&self, silence: Duration) -> bool {
         lock(&self.0).race.as_ref().is_none_or(|race| {
             race.unanswered.is_some_and(|(_, since)| since.elapsed() >= BLOCKED)
@@ -165,7 +164,6 @@ impl Gate {
 impl SteeredRace {
     fn enter(&mut self, phase: Phase) {
         self.phase = phase;
-        self.shapes.clear();
         self.progressed = Instant::now();
         self.unanswered = None;
     }
@@ -197,9 +195,7 @@ impl SteeredRace {
             return fault;
         }
         self.unanswered = Some((connection, Instant::now()));
-        if self.shapes.insert(shape) {
-            self.progressed = Instant::now();
-        }
+        self.progressed = Instant::now();
         if self.schedule.calls.len() < CALLS_MAX {
             self.schedule.calls.push(call);
         }

@@ -18,7 +18,7 @@ const SETTLING: Duration = Duration::from_millis(150);
 const LISTENING: Duration = Duration::from_millis(500);
 /// The time in which the further calls of a held request arrive.
 const QUIET: Duration = Duration::from_millis(10);
-/// A request waits in its process if it has made no new call for this time and twice its usual one.
+/// A request waits in its process if it has made no call for this time and twice its usual one.
 const SILENCE: Duration = Duration::from_millis(100);
 /// No request is held for longer than this and the usual time of the other.
 const HOLD_MAX: Duration = Duration::from_secs(1);

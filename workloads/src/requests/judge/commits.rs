@@ -2,38 +2,47 @@
 //!
 //! An interrupted write is judged by its orders, like any other. An interrupted setup has none, because no replay lacks one.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::{CommitFault, Interruption};
 
 use super::analysis::{Analysis, KEYS_MIN};
-use super::schedules::Schedules;
+use super::case::Case;
 use super::spec::{Moment, Specification, State};
 use super::words;
 use crate::requests::file::{Kind, RequestFile};
 use crate::requests::trial::{Exchange, Purpose, Sequence, Trial, Trials, is_failure};
 
-/// For each write and setup that has made a commit: the purpose of its keys, the sequence in which it has made the most,
-/// and their number.
+/// The sequences that end with a write or a setup, each with the purpose of its keys and the number of that one's commits.
+/// A request has one for each way in which it commits, as a cancellation may with and without a refund.
 pub(in crate::requests) fn commits(
     spec: &Specification<'_>,
     trials: &Trials,
 ) -> Vec<(Purpose, Sequence, usize)> {
-    let schedules = Schedules::of(spec, trials);
-    let writes = schedules.calls().filter(|(it, _)| spec.file.requests[it.pair()[0]].kind == Kind::Write);
-    let whole =
-        trials.of_purpose(Purpose::Creation).filter(|it| it.writes.len() == 1 && it.interruption().is_none());
-    let setups = whole
-        .filter_map(|it| Some((Purpose::Creation, (it.sent(), it.schedule.as_ref()?.effects_of_first()))));
-    let mut most = BTreeMap::<usize, (Purpose, Sequence, usize)>::new();
-    for (purpose, (sequence, calls)) in writes.map(|it| (Purpose::Load, it)).chain(setups) {
-        let count = calls.iter().filter(|effect| effect.commits()).count();
-        let request = sequence.pair()[0];
-        if count > most.get(&request).map_or(0, |(.., known)| *known) {
-            most.insert(request, (purpose, sequence, count));
+    let mut ways = BTreeMap::new();
+    for trial in trials.all.iter().filter(|it| it.interruption().is_none()) {
+        let first = trial.writes.iter().min_by_key(|it| it.began_ns);
+        let Some((schedule, first)) = trial.schedule.as_ref().zip(first) else { continue };
+        let is_of_write = trial.purpose == Purpose::Load
+            && trial.hold().is_some()
+            && spec.file.requests[first.step.request].kind == Kind::Write;
+        let calls = schedule.calls_of_first().map(|at| &schedule.calls[at]);
+        let mut commits =
+            Vec::from_iter(calls.filter(|it| it.effect.commits()).map(|it| it.statement.as_deref()));
+        let count = commits.len();
+        // A poll or a retry is no other way, and neither are more turns of an unknown protocol.
+        commits.dedup();
+        if count > 0 && (is_of_write || trial.purpose == Purpose::Creation) {
+            let way = (trial.purpose, trial.sequence([first.step]), count);
+            ways.entry((first.step.request, commits)).or_insert(way);
         }
     }
-    most.into_values().collect()
+    // In a race, a request may take a way that it does not take alone.
+    let mut ways = Vec::from_iter(ways.into_values());
+    ways.sort_by_key(|(_, it, count)| (it.pair(), it.lead.clone(), Reverse(*count)));
+    ways.dedup_by_key(|(_, it, _)| (it.pair(), it.lead.clone()));
+    ways
 }
 
 /// What the reads that name the key show after the healing.
@@ -69,11 +78,25 @@ fn is_blocked(trials: &Trials, trial: &Trial) -> bool {
     (last.is_busy() || is_failure(last.status())) && usual.all(|it| it.status() != last.status())
 }
 
+/// Whether a write that succeeds alone has had no effect, and is still refused when it is repeated with its id.
+fn is_dropped<'t>(spec: &Specification<'t>, case: &Case<'t>) -> bool {
+    let fitting = case.fitting(spec, &Vec::from_iter(&case.late));
+    case.repeat_of_unknown().is_some_and(|repeat| {
+        let mut alone =
+            spec.samples(&case.trial.sequence([repeat.step])).iter().flat_map(|it| &it.trial.writes);
+        repeat.is_refusal()
+            && alone.any(Exchange::is_success)
+            && fitting.iter().all(|it| it.trial.writes.is_empty())
+    })
+}
+
 /// A key on which a fault has left damage that no order shows, if that has happened again with its request.
-pub(super) fn damaged<'t>(Analysis { spec, trials, .. }: &Analysis<'t>) -> Option<&'t Trial> {
+pub(super) fn damaged<'t>(Analysis { spec, trials, explained, .. }: &Analysis<'t>) -> Option<&'t Trial> {
+    let dropped = explained.iter().filter(|it| it.trial.interruption().is_some() && is_dropped(spec, it));
+    let dropped = BTreeSet::from_iter(dropped.map(|case| &case.trial.key));
     let is_damaged = |it: &&Trial| match it.purpose {
         Purpose::Creation => is_whole_or_absent(spec, trials, it) == Some(false),
-        _ => is_blocked(trials, it),
+        _ => is_blocked(trials, it) || dropped.contains(&it.key),
     };
     let all = Vec::from_iter(trials.all.iter().filter(|it| it.interruption().is_some()).filter(is_damaged));
     let request = |trial: &Trial| trial.writes[0].step.request;
@@ -81,16 +104,21 @@ pub(super) fn damaged<'t>(Analysis { spec, trials, .. }: &Analysis<'t>) -> Optio
 }
 
 /// That damage in words, with its remedy.
-pub(super) fn damage(file: &RequestFile, trial: &Trial) -> String {
+pub(super) fn damage(file: &RequestFile, trials: &Trials, trial: &Trial) -> String {
     let fault = cause(file, trial).unwrap_or_default();
     let damage = match &trial.last {
-        Some(last) => format!(
+        _ if trial.purpose == Purpose::Creation => {
+            "The reads then show neither the whole setup nor none of it. Let it commit once, or `@ignore` what it may leave \
+             unfinished"
+                .to_owned()
+        }
+        Some(last) if is_blocked(trials, trial) => format!(
             "After the healing, that key still got {} for a new request, unlike fresh keys. A lock may have been left; if it \
              expires, shorten its time or raise `--for`",
             words::status_of(last.status())
         ),
-        None => "The reads then show neither the whole setup nor none of it. Let it commit once, or `@ignore` what it may \
-                 leave unfinished"
+        _ => "It had no effect, but after the healing its id was still refused. Store the id in the transaction of the \
+              effect; if it expires, shorten its time or raise `--for`"
             .to_owned(),
     };
     format!("on key {}, {fault}. {damage}", trial.key)
@@ -112,16 +140,17 @@ pub(super) fn cause(file: &RequestFile, trial: &Trial) -> Option<String> {
     })
 }
 
-/// Each request with each fault that it has met on a key that was judged.
-fn met(analysis: &Analysis<'_>) -> BTreeSet<(usize, Interruption)> {
+/// Each request with each of its leads, and each fault that it has met there on a key that was judged.
+fn met(analysis: &Analysis<'_>) -> BTreeSet<(usize, Sequence, Interruption)> {
     let Analysis { spec, trials, .. } = analysis;
     let writes = analysis.cases_of_load().map(|case| case.trial).filter(|it| it.last.is_some());
     let setups =
         trials.of_purpose(Purpose::Creation).filter(|it| is_whole_or_absent(spec, trials, it).is_some());
     writes
         .chain(setups)
-        .filter_map(Trial::interruption)
-        .map(|(fault, write)| (write.step.request, fault))
+        .filter_map(|trial| {
+            trial.interruption().map(|(fault, write)| (write.step.request, trial.sequence([]), fault))
+        })
         .collect()
 }
 
@@ -138,7 +167,7 @@ pub(super) fn spared(analysis: &Analysis<'_>) -> Option<String> {
     let (file, met) = (analysis.spec.file, met(analysis));
     let mut spared = [file.of_kind(Kind::Setup), file.of_kind(Kind::Write)].concat();
     spared.retain(|&request| file.requests[request].method != "GET");
-    spared.retain(|write| met.iter().all(|(hit, _)| hit != write));
+    spared.retain(|write| met.iter().all(|(hit, ..)| hit != write));
     let names = words::first_few(spared.iter().map(|&write| format!("`{}`", file.requests[write].name)))?;
     Some(format!(
         "faults at the commits of {names} (none was seen at the store, no read names the key, or the time was up)"

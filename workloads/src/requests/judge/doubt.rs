@@ -126,7 +126,7 @@ impl<'a, 't> Doubt<'a, 't> {
                 path = written_path(path)
             ),
             Doubt::Unconfirmed(suspect, keys) => describe_unconfirmed(analysis, suspect, keys),
-            Doubt::Damaged(trial) => commits::damage(file, trial),
+            Doubt::Damaged(trial) => commits::damage(file, analysis.trials, trial),
             Doubt::Unread(trial) => {
                 let answer = trial
                     .late

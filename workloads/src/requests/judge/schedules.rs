@@ -49,13 +49,6 @@ impl<'t> Schedules<'t> {
         holds_of(calls).filter(is_wanted).map(|(rank, call)| (rank, Hold { first, call })).collect()
     }
 
-    /// Each request that was sent first, with what its calls have done.
-    pub(super) fn calls(&self) -> impl Iterator<Item = (Sequence, Vec<CallEffect>)> {
-        let sequence =
-            |(lead, first): &(Vec<RequestStep>, _)| Sequence { lead: lead.clone(), writes: vec![*first] };
-        self.calls.iter().map(move |(sent, calls)| (sequence(sent), calls.clone()))
-    }
-
     pub(in crate::requests) fn is_tried(&self, race: &Sequence, hold: Hold) -> bool {
         self.played.get(&(without_later_writes(race), hold)) == Some(&true)
     }
