@@ -24,7 +24,7 @@ pub fn request(run: &Path, request: RunRequest) -> Result<RunRequest> {
     let Some(pairs) = pairs.filter(|pairs| !pairs.is_empty()) else {
         return usage(format!(
             "--again needs a run whose violations are all races of a file of requests; repeat this one with `--plan {}`",
-            argument(&dir.plan())
+            argument(dir.plan())
         ));
     };
     Ok(RunRequest {

@@ -2,7 +2,6 @@
 //!
 //! An interrupted write is judged by its orders, like any other. An interrupted setup has none, because no replay lacks one.
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::{CommitFault, Interruption};
@@ -20,7 +19,7 @@ pub(in crate::requests) fn commits(
     spec: &Specification<'_>,
     trials: &Trials,
 ) -> Vec<(Purpose, Sequence, usize)> {
-    let mut ways = BTreeMap::new();
+    let mut by_lead = BTreeMap::new();
     for trial in trials.all.iter().filter(|it| it.interruption().is_none()) {
         let first = trial.writes.iter().min_by_key(|it| it.began_ns);
         let Some((schedule, first)) = trial.schedule.as_ref().zip(first) else { continue };
@@ -34,15 +33,18 @@ pub(in crate::requests) fn commits(
         // A poll or a retry is no other way, and neither are more turns of an unknown protocol.
         commits.dedup();
         if count > 0 && (is_of_write || trial.purpose == Purpose::Creation) {
-            let way = (trial.purpose, trial.sequence([first.step]), count);
-            ways.entry((first.step.request, commits)).or_insert(way);
+            let sequence = trial.sequence([first.step]);
+            let (ways, (.., most)) = by_lead
+                .entry((first.step.request, sequence.lead.clone()))
+                .or_insert((BTreeSet::new(), (trial.purpose, sequence, 0)));
+            ways.insert(commits);
+            *most = count.max(*most);
         }
     }
-    // In a race, a request may take a way that it does not take alone.
-    let mut ways = Vec::from_iter(ways.into_values());
-    ways.sort_by_key(|(_, it, count)| (it.pair(), it.lead.clone(), Reverse(*count)));
-    ways.dedup_by_key(|(_, it, _)| (it.pair(), it.lead.clone()));
-    ways
+    // A request may take some ways only in a race, so a lead is only left out if another has all the same ones.
+    let mut seen = BTreeSet::new();
+    by_lead.retain(|(request, _), (ways, _)| seen.insert((*request, ways.clone())));
+    by_lead.into_values().map(|(_, way)| way).collect()
 }
 
 /// What the reads that name the key show after the healing.
@@ -79,20 +81,20 @@ fn is_blocked(trials: &Trials, trial: &Trial) -> bool {
 }
 
 /// Whether a write that succeeds alone has had no effect, and is still refused when it is repeated with its id.
-fn is_dropped<'t>(spec: &Specification<'t>, case: &Case<'t>) -> bool {
+fn is_dropped<'t>(spec: &Specification<'t>, trials: &Trials, case: &Case<'t>) -> bool {
+    let Some(repeat) = case.repeat_of_unknown().filter(|it| it.is_refusal()) else { return false };
+    let mut fresh =
+        trials.of_purpose(Purpose::Probe).filter(|it| it.sent() == case.trial.sequence([repeat.step]));
     let fitting = case.fitting(spec, &Vec::from_iter(&case.late));
-    case.repeat_of_unknown().is_some_and(|repeat| {
-        let mut alone =
-            spec.samples(&case.trial.sequence([repeat.step])).iter().flat_map(|it| &it.trial.writes);
-        repeat.is_refusal()
-            && alone.any(Exchange::is_success)
-            && fitting.iter().all(|it| it.trial.writes.is_empty())
-    })
+    fresh.any(|it| it.writes[0].is_success()) && fitting.iter().all(|it| it.trial.writes.is_empty())
 }
 
 /// A key on which a fault has left damage that no order shows, if that has happened again with its request.
-pub(super) fn damaged<'t>(Analysis { spec, trials, explained, .. }: &Analysis<'t>) -> Option<&'t Trial> {
-    let dropped = explained.iter().filter(|it| it.trial.interruption().is_some() && is_dropped(spec, it));
+pub(super) fn damaged<'t>(analysis: &Analysis<'t>) -> Option<&'t Trial> {
+    let Analysis { spec, trials, .. } = analysis;
+    let dropped = analysis
+        .cases_of_load()
+        .filter(|it| it.trial.interruption().is_some() && is_dropped(spec, trials, it));
     let dropped = BTreeSet::from_iter(dropped.map(|case| &case.trial.key));
     let is_damaged = |it: &&Trial| match it.purpose {
         Purpose::Creation => is_whole_or_absent(spec, trials, it) == Some(false),

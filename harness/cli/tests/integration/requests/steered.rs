@@ -91,11 +91,15 @@ fn a_lost_answer_to_a_commit_shows_a_retry_that_has_a_second_effect() {
 
 #[test]
 #[ignore = "long"]
-fn a_lock_that_stays_and_half_a_setup_leave_the_run_undecided() {
+fn a_lock_that_stays_a_used_id_and_half_a_setup_leave_the_run_undecided() {
     let folder = folder();
-    for (name, damage) in
-        [("locked", "A lock may have been left"), ("bug-two-steps", "neither the whole setup nor none")]
-    {
+    let with_id = FILE.replace("{{n}}\n", "{{n}}\nId: {{request_id}}\n");
+    for (name, file, damage) in [
+        ("locked", FILE, "A lock may have been left"),
+        ("bug-claim", &with_id, "its id was still refused"),
+        ("bug-two-steps", FILE, "neither the whole setup nor none"),
+    ] {
+        folder.write("wallet.http", file);
         let command = format!(
             "run --target . --stages interrupted-writes --op-timeout 1s -o trait={name} --out {name}"
         );
