@@ -202,8 +202,9 @@ fn write_anomaly(out: &mut String, judged: &Judged<'_>, anomaly: &Anomaly, style
     writeln!(out, "\n      {}{}", line(&anomaly.name), line(&key))?;
     let names = format::names(judged.history);
     let alternatives = anomaly.alternatives.iter().map(|text| format!("\n{}", names.in_message(text)));
-    let race = statements::lines(anomaly.race.as_deref(), &[]);
-    let message = anomaly.message.clone().and_lines(race).to_string() + &alternatives.collect::<String>();
+    let mut cause = statements::lines(anomaly.race.as_deref(), &[]);
+    cause.extend(anomaly.fault_at_commit.iter().map(|fault| format!("{fault}.")));
+    let message = anomaly.message.clone().and_lines(cause).to_string() + &alternatives.collect::<String>();
     for line in format::plain(&message).lines() {
         write_wrapped(out, "      ", line, style)?;
     }

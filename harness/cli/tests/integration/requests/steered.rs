@@ -2,6 +2,8 @@
 
 use std::process::Command;
 
+use ordeal_core::Schedule;
+
 use super::anomalies;
 use crate::common::{Folder, Printed, need_sandbox, path_with_ordeal};
 
@@ -67,11 +69,9 @@ fn a_held_request_shows_its_statements_and_a_lock_passes_every_schedule() {
         [1, 1, 3],
         "{printed}"
     );
-    folder.call("run --again broken --out still").exits(1).prints("--again still");
-    folder
-        .call("run --again broken -o trait=locked --out fixed")
-        .exits(0)
-        .prints("times with a held request");
+    let mut again = folder.command("run --again broken --out still");
+    Printed::of(again.env_remove("ORDEAL_VERBOSE")).exits(1).prints("--again still");
+    folder.call("run --again broken -o trait=locked --out fixed").exits(0).says("with a held request");
     folder.call("run --again fixed").exits(2).says("--plan");
     folder.call("check broken").exits(1).prints("B: DECRBY coins:*");
     folder.call("run --target . --faults none --for 2s --out locked").exits(0).says("schedules");
@@ -83,7 +83,9 @@ fn a_held_request_shows_its_statements_and_a_lock_passes_every_schedule() {
 fn a_lost_answer_to_a_commit_shows_a_retry_that_has_a_second_effect() {
     let folder = folder();
     let run = |name| {
-        folder.call(&format!("run --target . --stages interrupted-writes -o trait={name} --out {name}"))
+        folder.call(&format!(
+            "run --target . --stages interrupted-writes --ready-timeout 10s -o trait={name} --out {name}"
+        ))
     };
     run("bug-retry").exits(1).prints("`spend` lost the store's answer to its commit no. 1, `DECRBY coins:*`");
     run("atomic").exits(0).prints("writes met 6 of 6 faults at their commits");
@@ -112,13 +114,15 @@ fn a_lock_that_stays_a_used_id_and_half_a_setup_leave_the_run_undecided() {
 fn a_use_case_is_steered_too() {
     let folder = folder();
     crate::applications::need_postgresql_and("psycopg2");
-    let run = |flaw| {
-        folder.call(&format!(
-            "run claims --target postgresql-app --faults none --for 5s -o flaw={flaw} --out {flaw}"
-        ))
-    };
-    run("vote-no-lock").exits(1).prints("← outdated when it is used");
-    run("none").exits(0).prints("requests were held at their calls to the store in");
+    let run =
+        folder.call("run accounts --target postgresql-app --faults none --for 10s -o flaw=no-lock --out run");
+    run.exits(1);
+    let races = folder.json_lines("run/history.jsonl").into_iter().filter(|event| event["f"] == "steered");
+    let mut schedules =
+        races.map(|event| serde_json::from_value::<Schedule>(event["value"].clone()).unwrap());
+    assert!(schedules.any(|it| it.held_ms.is_some() && it.has_outdated_read()));
+    let correct = folder.call("run accounts --target postgresql-app --faults none --for 3s --out locked");
+    correct.exits(0).prints("requests were held");
 }
 
 #[test]
