@@ -26,6 +26,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use self::callers::Callers;
 use self::held::{Held, Stage};
 use self::injections::{Injections, Permit};
 use self::locks::LockTable;
@@ -74,8 +75,7 @@ pub(crate) struct Driver {
     /// The kinds of fault that can be injected.
     pub(crate) faults: Arc<[Arc<dyn Nemesis>]>,
     primaries: Arc<Mutex<Primaries>>,
-    /// Those that the next fault waits for.
-    callers: Arc<Mutex<Vec<callers::Caller>>>,
+    callers: Arc<Callers>,
     /// The node that a failover keeps away at the moment.
     away: watch::Sender<Option<usize>>,
     /// What steps have begun, and no scheduler waits for.
@@ -98,7 +98,7 @@ impl Driver {
         let journal = clients.journal.clone();
         let injections = Injections::new(journal.clone(), cluster.clone(), Arc::clone(&config.progress));
         Driver {
-            callers: Arc::new(Mutex::new(callers::callers(&clients.topology))),
+            callers: Arc::new(Callers::of(&clients.topology)),
             cluster,
             journal,
             clients,

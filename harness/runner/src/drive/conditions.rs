@@ -25,7 +25,7 @@ const LEASE_WAIT: Duration = Duration::from_secs(1);
 /// How long a fault is prolonged for an action. Some actions cannot end while a node is away.
 const ACTIONS_WAIT: Duration = Duration::from_secs(15);
 /// How long it is prolonged for traffic. Idle links have none, and some clients reconnect only after seconds.
-pub(super) const TRAFFIC_WAIT: Duration = Duration::from_secs(5);
+const TRAFFIC_WAIT: Duration = Duration::from_secs(5);
 /// The interval at which those waits look at the fault.
 const EFFECT_INTERVAL: Duration = Duration::from_millis(50);
 /// Shorter waits are not recorded.
@@ -201,7 +201,7 @@ impl Driver {
         if is_between_faults && self.watches_outages && cluster.exited().is_empty() {
             // A failure of the journal or of a client ends the run elsewhere.
             let _ = self.clients.await_spread(&mut stop).await;
-            self.await_callers(&mut stop).await;
+            self.callers.wait(&self.cluster, TRAFFIC_WAIT, &mut stop).await;
         }
         true
     }

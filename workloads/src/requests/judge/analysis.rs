@@ -71,6 +71,7 @@ impl<'t> Analysis<'t> {
             trials,
             terms,
         };
+        let repair_time = terms.interrupts_commits.then_some(terms.patience);
         let mut wanted = BTreeSet::new();
         let mut repeats = repeats::find(spec, trials);
         for trial in trials.all.iter().filter(|it| is_judged(spec, it)) {
@@ -92,7 +93,9 @@ impl<'t> Analysis<'t> {
             match (symptom, &missing) {
                 (None, _) => analysis.explained.push(case),
                 (Some(_), Some(_)) => analysis.unreplayed += 1,
-                (Some(symptom), None) => analysis.suspects.push(Suspect::of(spec, case, symptom, terms)),
+                (Some(symptom), None) => {
+                    analysis.suspects.push(Suspect::of(spec, case, symptom, repair_time))
+                }
             }
             wanted.extend(missing);
         }

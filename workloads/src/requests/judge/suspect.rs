@@ -8,7 +8,6 @@ use super::evidence::{MissingEvidence, Need};
 use super::repeats::Repeat;
 use super::spec::Specification;
 use crate::requests::file::Kind;
-use crate::requests::terms::Terms;
 use crate::requests::trial::{Exchange, Purpose, Sequence};
 
 /// A key that is only wrong after the healing, or that refuses a write, must stay so for this long. A queue may still be
@@ -65,7 +64,13 @@ pub(super) struct Suspect<'t> {
 }
 
 impl<'t> Suspect<'t> {
-    pub(super) fn of(spec: &Specification<'t>, case: Case<'t>, symptom: Symptom<'t>, terms: &Terms) -> Self {
+    /// `repair_time`: how long a job may take to complete or undo an interrupted write.
+    pub(super) fn of(
+        spec: &Specification<'t>,
+        case: Case<'t>,
+        symptom: Symptom<'t>,
+        repair_time: Option<Duration>,
+    ) -> Self {
         let trial = case.trial;
         let is_late = case.fit.is_wrong() && !case.fit_with(spec, &Vec::from_iter(&case.early)).is_wrong();
         let first_late = trial.late.iter().take(case.late.len()).next_back();
@@ -79,10 +84,10 @@ impl<'t> Suspect<'t> {
             |fields: &Vec<_>| !fields.is_empty() && !fields.iter().any(|it| spec.is_changing(it));
         let is_loose = case.is_loosely_explained(spec);
         let interrupted = trial.writes.iter().filter(|it| !it.is_decided() && case.fit.is_wrong());
-        let interrupted_ns = interrupted.map(|it| it.ended_ns).max().filter(|_| terms.interrupts_commits);
+        let interrupted_ns = interrupted.map(|it| it.ended_ns).max();
         Suspect {
             flaw,
-            repaired_ns: interrupted_ns.map(|ns| ns + terms.patience.as_nanos() as u64),
+            repaired_ns: interrupted_ns.zip(repair_time).map(|(ns, time)| ns + time.as_nanos() as u64),
             flaw_with_fault: flaw_with_fault(spec, &case, flaw, is_late),
             is_late,
             age_ns: decisive.map_or(0, |it| trial.age_ns(it)).max(SECOND_NS),
