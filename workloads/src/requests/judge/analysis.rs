@@ -94,7 +94,7 @@ impl<'t> Analysis<'t> {
                 (None, _) => analysis.explained.push(case),
                 (Some(_), Some(_)) => analysis.unreplayed += 1,
                 (Some(symptom), None) => {
-                    analysis.suspects.push(Suspect::of(spec, case, symptom, repair_time))
+                    analysis.suspects.push(Suspect::of(spec, case, symptom, repair_time));
                 }
             }
             wanted.extend(missing);
