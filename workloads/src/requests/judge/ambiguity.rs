@@ -1,8 +1,9 @@
 //! Keys that no order explains, but that a correct service may leave on purpose. Only its owner can say which it is.
 
 use super::case::{Case, Fit};
-use super::masks::{Field, ITEMS, leaves};
-use super::spec::{Specification, State};
+use super::masks::{Field, ITEMS, excess_at, leaves};
+use super::spec::{Sample, Specification, State};
+use crate::requests::trial::Exchange;
 
 pub(super) enum Ambiguity {
     /// Two equal requests have both succeeded, and the service may have merged them.
@@ -13,6 +14,8 @@ pub(super) enum Ambiguity {
     Recorded,
     /// A write adds several items to a list, and only their order differs. The list may be a log of its steps.
     Interleaved,
+    /// One request was refused, and the item of the other has a later place or number. Each may draw that first.
+    Skipped,
 }
 
 impl<'t> Case<'t> {
@@ -37,6 +40,10 @@ impl<'t> Case<'t> {
         }
         if self.fit == Fit::WrongState && self.has_interleaved_items(spec) {
             return Some(Ambiguity::Interleaved);
+        }
+        if self.fit == Fit::WrongState && racing.iter().any(|it| it.is_refusal()) && self.has_later_item(spec)
+        {
+            return Some(Ambiguity::Skipped);
         }
         let read = self.wrong_read(spec).filter(|it| it.exchange.is_success())?;
         let word = spec.new_word(&read.answer)?;
@@ -66,6 +73,33 @@ impl<'t> Case<'t> {
     fn unheard_answer(&self, spec: &Specification<'t>) -> Option<String> {
         let mut unusual = self.changes(spec).filter(|it| it.exchange.is_success() && !it.is_known);
         unusual.find_map(|it| spec.new_word(&spec.answer(it.exchange)))
+    }
+
+    /// Whether only the places of a list's items, or one greater number in them, tell the state from that of some order.
+    fn has_later_item(&self, spec: &Specification<'t>) -> bool {
+        let (moment, state) = self.state(spec);
+        let is_later = |(sample, fields): (&Sample<'t>, Vec<Field>)| {
+            let [(read, path)] = &fields[..] else { return false };
+            let [own, due] = [&state, spec.state(moment, sample)].map(|it| leaves(&it[read].value()));
+            path.iter().any(|part| part == ITEMS) && excess_at(path, &own, &due) > Some(0.0)
+        };
+        self.reordered_list(spec).is_some()
+            || self.samples(spec).into_iter().zip(self.differences(spec)).any(is_later)
+    }
+
+    /// Whether a write has succeeded with an answer that may say that a part of it has failed: a word that no replay has,
+    /// or an unheard body with the status 207.
+    pub(super) fn may_report_failure(&self, spec: &Specification<'t>) -> bool {
+        let is_unheard = |own: &Exchange| {
+            let mut heard = spec.samples.values().flatten().flat_map(|it| it.trial.exchanges());
+            !heard.any(|it| it.step.request == own.step.request && spec.answer(it) == spec.answer(own))
+        };
+        let mut successes =
+            self.changes(spec).map(|it| it.exchange).filter(|it| it.is_success() && !it.is_refusal());
+        successes.any(|it| {
+            !spec.file.requests[it.step.request].is_strict
+                && (spec.new_word(&spec.answer(it)).is_some() || (it.status() == Some(207) && is_unheard(it)))
+        })
     }
 
     fn has_interleaved_items(&self, spec: &Specification<'t>) -> bool {

@@ -278,6 +278,9 @@ impl<'t> Analysis<'t> {
             }
             Symptom::NoOrder if is_disturbed && !suspect.case.fit.is_wrong() => Excused::AnswerInFault,
             _ if suspect.is_loose && is_disturbed => Excused::Loose,
+            Symptom::NoOrder if is_disturbed && suspect.case.may_report_failure(self.spec) => {
+                Excused::PartInFault
+            }
             _ => return None,
         })
     }

@@ -7,13 +7,14 @@ use ordeal_core::rules::Excuse;
 use ordeal_core::text::count;
 use ordeal_core::{
     Anomaly, Checker, EarlyAnomaly, Event, FaultWindow, Finding, Intake, Key, Message, Operation, Remark,
-    RunEvent, Timeline, Verdict, schedules_in_words,
+    RunEvent, Schedule, Timeline, Verdict, schedules_in_words,
 };
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::analysis::{Analysis, Conclusion, Violation};
 use super::case::{Case, Fit};
+use super::commits::Damage;
 use super::doubt::Doubt;
 use super::evidence::Proof;
 use super::excuses::Excused;
@@ -23,7 +24,7 @@ use super::rules::{
     ANSWERED, BROKEN_REQUEST, DURABLE, FRESH, LIMITED, NAME, ONCE, PASSED_LIMIT, RULES, SERIAL, WHOLE,
     anomaly_name,
 };
-use super::schedules::{Schedules, has_turns};
+use super::schedules::Schedules;
 use super::script::{Address, Script};
 use super::spec::Specification;
 use super::suspect::{Flaw, Suspect, Symptom};
@@ -189,6 +190,10 @@ impl<'t> Report<'_, 't> {
         for (&why, all) in &self.conclusion.excused {
             excuses.push((why, all.len(), words::sentence(spec.file, all[0].flaw, all[0])));
         }
+        let damaged = Damage::all(self.analysis);
+        if let (Some(first), None) = (damaged.first(), Damage::repeated(&damaged)) {
+            excuses.push((Excused::DamagedOnce, damaged.len(), first.describe(spec.file)));
+        }
         if let Some(odd) = pairs.named(Outcome::OddAnswers) {
             let example =
                 format!("{odd} left a right state, but a request got an answer that it gets in no order");
@@ -325,7 +330,11 @@ impl<'t> Report<'_, 't> {
     fn steered(&self) -> Option<String> {
         let Analysis { spec, trials, .. } = self.analysis;
         let (tried @ 1.., all) = Schedules::of(spec, trials).count() else { return None };
-        Some(schedules_in_words(tried, all, trials.all.iter().any(has_turns)))
+        Some(schedules_in_words(
+            tried,
+            all,
+            trials.all.iter().flat_map(|it| &it.schedule).any(Schedule::has_unread_calls),
+        ))
     }
 
     /// The requests of races without a hold that have ended before the first fault.

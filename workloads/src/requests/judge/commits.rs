@@ -89,41 +89,67 @@ fn is_dropped<'t>(spec: &Specification<'t>, trials: &Trials, case: &Case<'t>) ->
     fresh.any(|it| it.writes[0].is_success()) && fitting.iter().all(|it| it.trial.writes.is_empty())
 }
 
-/// A key on which a fault has left damage that no order shows, if that has happened again with its request.
-pub(super) fn damaged<'t>(analysis: &Analysis<'t>) -> Option<&'t Trial> {
-    let Analysis { spec, trials, .. } = analysis;
-    let dropped = analysis
-        .cases_of_load()
-        .filter(|it| it.trial.interruption().is_some() && is_dropped(spec, trials, it));
-    let dropped = BTreeSet::from_iter(dropped.map(|case| &case.trial.key));
-    let is_damaged = |it: &&Trial| match it.purpose {
-        Purpose::Creation => is_whole_or_absent(spec, trials, it) == Some(false),
-        _ => is_blocked(trials, it) || dropped.contains(&it.key),
-    };
-    let all = Vec::from_iter(trials.all.iter().filter(|it| it.interruption().is_some()).filter(is_damaged));
-    let request = |trial: &Trial| trial.writes[0].step.request;
-    all.iter().copied().find(|one| all.iter().filter(|it| request(it) == request(one)).count() >= KEYS_MIN)
+/// What a fault has left on a key, although no order shows it.
+#[derive(Clone, Copy)]
+pub(super) struct Damage<'t> {
+    trial: &'t Trial,
+    kind: DamageKind,
 }
 
-/// That damage in words, with its remedy.
-pub(super) fn damage(file: &RequestFile, trials: &Trials, trial: &Trial) -> String {
-    let fault = cause(file, trial).unwrap_or_default();
-    let damage = match &trial.last {
-        _ if trial.purpose == Purpose::Creation => {
-            "The reads then show neither the whole setup nor none of it. Let it commit once, or `@ignore` what it may leave \
-             unfinished"
-                .to_owned()
-        }
-        Some(last) if is_blocked(trials, trial) => format!(
-            "After the healing, that key still got {} for a new request, unlike fresh keys. A lock may have been left; if it \
-             expires, shorten its time or raise `--for`",
-            words::status_of(last.status())
-        ),
-        _ => "It had no effect, but after the healing its id was still refused. Store the id in the transaction of the \
-              effect; if it expires, shorten its time or raise `--for`"
-            .to_owned(),
-    };
-    format!("on key {}, {fault}. {damage}", trial.key)
+#[derive(Clone, Copy)]
+enum DamageKind {
+    HalfCreated,
+    Blocked,
+    Dropped,
+}
+
+impl<'t> Damage<'t> {
+    pub(super) fn all(analysis: &Analysis<'t>) -> Vec<Self> {
+        let Analysis { spec, trials, .. } = analysis;
+        let dropped = analysis
+            .cases_of_load()
+            .filter(|it| it.trial.interruption().is_some() && is_dropped(spec, trials, it));
+        let dropped = BTreeSet::from_iter(dropped.map(|case| &case.trial.key));
+        let damage = |trial: &'t Trial| {
+            let kind = match trial.purpose {
+                Purpose::Creation if !is_whole_or_absent(spec, trials, trial)? => DamageKind::HalfCreated,
+                _ if is_blocked(trials, trial) => DamageKind::Blocked,
+                _ if dropped.contains(&trial.key) => DamageKind::Dropped,
+                _ => return None,
+            };
+            Some(Damage { trial, kind })
+        };
+        trials.all.iter().filter(|it| it.interruption().is_some()).filter_map(damage).collect()
+    }
+
+    /// One of these that has happened again with its request.
+    pub(super) fn repeated(all: &[Self]) -> Option<Self> {
+        let request = |it: &Self| it.trial.writes[0].step.request;
+        all.iter()
+            .copied()
+            .find(|one| all.iter().filter(|it| request(it) == request(one)).count() >= KEYS_MIN)
+    }
+
+    /// In words, with its remedy.
+    pub(super) fn describe(self, file: &RequestFile) -> String {
+        let Damage { trial, kind } = self;
+        let damage = match kind {
+            DamageKind::HalfCreated => {
+                "The reads then show neither the whole setup nor none of it. Let it commit once, or `@ignore` what it may leave \
+                 unfinished"
+            }
+            DamageKind::Blocked => &format!(
+                "After the healing, that key still got {} for a new request, unlike fresh keys. A lock may have been left; if it \
+                 expires, shorten its time or raise `--for`",
+                words::status_of(trial.last.as_ref().and_then(Exchange::status))
+            ),
+            DamageKind::Dropped => {
+                "It had no effect, but after the healing its id was still refused. Store the id in the transaction of the \
+                 effect; if it expires, shorten its time or raise `--for`"
+            }
+        };
+        format!("on key {}, {}. {damage}", trial.key, cause(file, trial).unwrap_or_default())
+    }
 }
 
 /// The fault that the write of this key has met.

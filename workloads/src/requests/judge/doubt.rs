@@ -6,11 +6,12 @@ use ordeal_core::text::{count, listed};
 use super::ambiguity::Ambiguity;
 use super::analysis::Analysis;
 use super::breakdown::Breakdown;
+use super::commits::Damage;
 use super::masks::{Field, Hidden};
 use super::pairs::{Outcome, Pairs};
 use super::spec::Moment;
 use super::suspect::{Suspect, Symptom};
-use super::{commits, words};
+use super::words;
 use crate::requests::file::Kind;
 use crate::requests::file::template::written_path;
 use crate::requests::terms::RACES_MIN;
@@ -31,7 +32,7 @@ pub(super) enum Doubt<'a, 't> {
     /// The first of so many.
     Unconfirmed(&'a Suspect<'t>, usize),
     /// A fault at a commit has left this key locked or half created.
-    Damaged(&'a Trial),
+    Damaged(Damage<'t>),
     Unread(&'a Trial),
     Unreplayed,
     FailingControls(Share),
@@ -75,8 +76,8 @@ impl<'a, 't> Doubt<'a, 't> {
         if let Some(suspect) = unconfirmed.first() {
             return Some(Doubt::Unconfirmed(suspect, unconfirmed.len()));
         }
-        if let Some(trial) = commits::damaged(analysis) {
-            return Some(Doubt::Damaged(trial));
+        if let Some(damage) = Damage::repeated(&Damage::all(analysis)) {
+            return Some(Doubt::Damaged(damage));
         }
         if let Some(trial) = unread.first() {
             return Some(Doubt::Unread(trial));
@@ -126,7 +127,7 @@ impl<'a, 't> Doubt<'a, 't> {
                 path = written_path(path)
             ),
             Doubt::Unconfirmed(suspect, keys) => describe_unconfirmed(analysis, suspect, keys),
-            Doubt::Damaged(trial) => commits::damage(file, analysis.trials, trial),
+            Doubt::Damaged(damage) => damage.describe(file),
             Doubt::Unread(trial) => {
                 let answer = trial
                     .late
@@ -195,6 +196,10 @@ fn describe_unconfirmed<'t>(analysis: &Analysis<'t>, suspect: &Suspect<'t>, keys
             }
             Ambiguity::Interleaved => {
                 "If the items of two requests may alternate, add `# @unordered` for that list".to_owned()
+            }
+            Ambiguity::Skipped => {
+                "One request was refused. If it may leave a gap among places or numbers, add `# @unordered` or `# @ignore` for those"
+                    .to_owned()
             }
         };
         &format!("{way_to_accept}, and otherwise add `# @strict`")

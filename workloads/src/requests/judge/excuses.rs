@@ -2,7 +2,7 @@
 
 use ordeal_core::rules::{Ground, Rule};
 
-use super::rules::{ANSWERED, DURABLE, FRESH, SERIAL};
+use super::rules::{ANSWERED, DURABLE, FRESH, SERIAL, WHOLE};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Excused {
@@ -23,6 +23,10 @@ pub(super) enum Excused {
     ErrorInFault,
     /// A write near a fault has taken effect, and was refused as a repeat of itself is.
     RefusedAsRepeat,
+    /// A write near a fault has had a part of its effect, and its answer may say so.
+    PartInFault,
+    /// A fault at a commit has left a key locked or half created, but no second one with that request.
+    DamagedOnce,
     /// The state is right, but an answer fits no order.
     OddAnswer,
     /// Only times or the order of lists differ, near a fault.
@@ -52,6 +56,13 @@ impl Excused {
             Excused::RefusedAsRepeat => {
                 (&SERIAL, Allowed("A repeat of a request with its id gets the same status"))
             }
+            Excused::PartInFault => (
+                &WHOLE,
+                Undecidable(
+                    "Its unusual answer may report that a part has failed; `# @strict` makes that a violation",
+                ),
+            ),
+            Excused::DamagedOnce => (&WHOLE, Undecidable("No second key with that request showed it")),
             Excused::OddAnswer => (&SERIAL, Allowed("`# @strict` makes that a violation")),
             Excused::Loose => {
                 (&DURABLE, Undecidable("Only times or the order of a list differ, which a fault may change"))

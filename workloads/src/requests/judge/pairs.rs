@@ -59,7 +59,7 @@ pub(in crate::requests) fn races(analysis: &Analysis<'_>) -> BTreeMap<[usize; 2]
         races.extend(others.chain(&reads).map(|other| ([*write.min(other), *write.max(other)], 0)));
     }
     races.retain(|pair, _| pair.iter().any(|&it| spec.file.requests[it].kind == Kind::Write));
-    races.extend(spec.samples.keys().filter(|it| spec.refuses_second_setup(it)).map(|it| (it.pair(), 0)));
+    races.extend(spec.samples.keys().filter(|it| spec.is_race_of_setups(it)).map(|it| (it.pair(), 0)));
     races.retain(|pair, _| !analysis.terms.known.contains(pair) && analysis.terms.needed(*pair).is_some());
     for case in analysis.cases_of_load().filter(|case| is_race(spec, case)) {
         races.entry(case.pair()).and_modify(|count| *count += 1);

@@ -6,7 +6,7 @@ use ordeal_core::{CallEffect, HoldRank, holds_of};
 
 use super::spec::Specification;
 use crate::requests::file::Kind;
-use crate::requests::trial::{Hold, Purpose, RequestStep, Sequence, Trial, Trials};
+use crate::requests::trial::{Hold, Purpose, RequestStep, Sequence, Trials};
 
 pub(in crate::requests) struct Schedules<'t> {
     spec: &'t Specification<'t>,
@@ -60,11 +60,6 @@ impl<'t> Schedules<'t> {
         let tried = self.played.values().filter(|was_held| **was_held).count();
         (tried, holds.count().max(tried))
     }
-}
-
-/// Whether a request of this key has made a call of which nothing but its turn is known.
-pub(super) fn has_turns(trial: &Trial) -> bool {
-    trial.schedule.iter().flat_map(|it| &it.calls).any(|call| call.statement.is_none())
 }
 
 pub(in crate::requests) fn without_later_writes(race: &Sequence) -> Sequence {

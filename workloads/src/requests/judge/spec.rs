@@ -393,11 +393,16 @@ impl<'t> Specification<'t> {
         self.samples(sequence).first().and_then(|it| it.trial.writes.last()).is_some_and(Exchange::is_success)
     }
 
-    /// Whether a sequence begins with two setups, of which the second is answered in another form.
-    pub(in crate::requests) fn refuses_second_setup(&self, sequence: &Sequence) -> bool {
+    /// Whether a sequence begins with two setups that can race. They cannot if each creates an object of its own, because
+    /// later requests take their values from only one.
+    pub(in crate::requests) fn is_race_of_setups(&self, sequence: &Sequence) -> bool {
         let writes = self.samples(sequence).first().map(|it| &it.trial.writes[..]);
         let Some([first, second, ..]) = writes else { return false };
-        self.file.requests[first.step.request].kind == Kind::Setup && self.form(first) != self.form(second)
+        let setup = first.step.request;
+        let gives_values = (0..self.file.requests.len()).any(|it| self.file.sources(it).contains(&setup));
+        let is_another =
+            self.form(first) == self.form(second) && first.answer.original != second.answer.original;
+        self.file.requests[setup].kind == Kind::Setup && !(gives_values && is_another)
     }
 
     /// How many writes of a sequence were accepted before the first refusal, if there is one. A refusal with the

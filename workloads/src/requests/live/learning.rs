@@ -182,7 +182,7 @@ impl BatchSource for Learning {
             ));
         };
         let reads = self.replays.session.reads();
-        setups.retain(|it| spec.refuses_second_setup(it) && !self.terms.known.contains(&it.pair()));
+        setups.retain(|it| spec.is_race_of_setups(it) && !self.terms.known.contains(&it.pair()));
         let rests =
             if self.terms.has_faults { tour::with_rests(&file, &prefixes, reads) } else { Vec::new() };
         let others = [&setups[..], &setups, &rests].concat();

@@ -74,6 +74,7 @@ fn an_error_that_only_races_cause_breaks_a_rule_of_its_own() {
 fn reads_and_setups_race_and_a_write_follows() {
     found("cache", SHOP).says("`a` and `get` at once");
     found("signup", SHOP).says("two `create` requests succeeded at once");
+    found("welcome", SHOP).says("two `create` requests at once left a state");
     found("latent", SHOP).says("after two `a` requests at once, `a` got 500");
 }
 
@@ -128,6 +129,7 @@ fn what_a_correct_service_may_do_on_purpose_is_undecided() {
     for (service, requests, reason) in [
         ("audit correct", SHOP, "No replay has shown `rejected`"),
         ("steps correct", SHOP, "differs in $.log. If the items of two requests may alternate"),
+        ("ticket correct", SHOP, "If it may leave a gap"),
         ("page broken", SHOP, "No replay has shown `conflict`"),
         ("joined correct", &once, "the service may merge them"),
         (

@@ -223,7 +223,25 @@ def lines(key, row, verb, n):
     return 200, {}
 
 
+def ticket(key, row, verb, n):
+    """Only one request wins. Each draws its number before that is decided."""
+    with LOCKS[key]:
+        drawn = ROWS[f"drawn {key}"] = ROWS.get(f"drawn {key}", 0) + 1
+    time.sleep(0.03 if drawn == 1 else 0)
+    with LOCKS[key]:
+        if "tickets" in row:
+            return 402, {}
+        row["tickets"] = [{"number": drawn}]
+    return 200, {}
+
+
 def create(key):
+    if KIND == "welcome":
+        with missing_lock(key):
+            is_new = key not in ROWS
+            query()
+            ROWS.setdefault(key, {"gifts": []})["gifts"] += ["welcome"] * is_new
+        return 200, {}
     with missing_lock(key) if KIND == "signup" else LOCKS[key]:
         if key in ROWS:
             return 409, {}
@@ -252,6 +270,7 @@ def signup(key, row, verb, n):
 
 
 binary = total
+welcome = signup
 
 
 class Handler(BaseHTTPRequestHandler):
