@@ -60,10 +60,8 @@ pub struct Anomaly {
     pub elements: Vec<FlawedElement>,
     /// The repetition of a suite that shows it.
     pub trial: Option<SuiteTrial>,
-    /// The faults during its operations.
-    pub faults_during: Vec<String>,
-    /// The faults between its operations.
-    pub faults_between: Vec<String>,
+    /// The faults that may have caused it, in words: `during kill n1`.
+    pub faults: Option<String>,
     /// The fault that one of its operations has met at a commit, in words. It explains more than those.
     pub fault_at_commit: Option<String>,
     /// The commands that send its requests again, each with the index of its invocation, in that order.

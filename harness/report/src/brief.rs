@@ -130,8 +130,7 @@ impl Brief<'_> {
             self.unbroken_row("history", &format!("{show} --key {key}"))?;
         }
         self.unbroken_row(driver::run_again_label(judgement), &driver::run_again(self.judged, dir))?;
-        let anomalies = Vec::from_iter(judgement.findings.iter().flat_map(|finding| &finding.anomalies));
-        if !anomalies.is_empty() && anomalies.iter().all(|it| it.recurring_pair().is_some()) {
+        if judgement.verdict == Verdict::Invalid && driver::follows_plan(judgement) {
             self.unbroken_row("test a fix", &format!("ordeal run --again {}", shell_word(&path)))?;
         }
         if let Some(flags) = self.known_flags() {

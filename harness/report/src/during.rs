@@ -3,7 +3,6 @@
 use ordeal_core::rules::EarlierFaults;
 use ordeal_core::{
     Effect, Effects, FaultWindow, History, Injection, NodeNames, Operation, Outage, StageSpan, Timeline,
-    Topology,
 };
 
 use crate::format;
@@ -17,14 +16,14 @@ pub(crate) struct Faults {
     outages: Vec<Outage>,
     stages: Vec<StageSpan>,
     pub(crate) names: NodeNames,
-    pub(crate) topology: Topology,
 }
 
 /// From and to, in nanoseconds.
 pub(crate) type Span = (u64, u64);
 
-fn overlap(one: Span, other: Span) -> bool {
-    one.0 <= other.1 && other.0 <= one.1
+/// From the first start to the last end.
+pub(crate) fn hull(spans: impl Iterator<Item = Span>) -> Option<Span> {
+    spans.reduce(|all, it| (all.0.min(it.0), all.1.max(it.1)))
 }
 
 impl Faults {
@@ -32,9 +31,8 @@ impl Faults {
     pub(crate) fn of(history: &History) -> Self {
         let timeline = Timeline::of(&history.events);
         let outages = timeline.outages().into_iter().filter(|outage| outage.down).collect();
-        let topology = Topology::of(&history.events);
         let stages = StageSpan::all(&history.events);
-        Faults { outages, stages, injections: timeline.injections, names: format::names(history), topology }
+        Faults { outages, stages, injections: timeline.injections, names: format::names(history) }
     }
 
     /// The faults at this time, or else the last one before it: `during kill db`.
@@ -79,15 +77,15 @@ impl Faults {
         }
     }
 
-    /// Like [`Faults::at`], but `None` if no fault had been seen to take effect by then.
-    pub(crate) fn around(&self, time_ns: u64) -> Option<String> {
-        let has_begun = self.injections.iter().any(|fault| fault.proved && fault.from_ns <= time_ns);
-        has_begun.then(|| self.at(time_ns))
-    }
-
     /// The faults in this span, in one phrase.
     pub(crate) fn listed(&self, span: Span) -> String {
-        let (during, _) = self.during(&[span]);
+        let mut during = Vec::new();
+        for (fault, _) in self.proved().filter(|(_, own)| own.0 <= span.1 && span.0 <= own.1) {
+            let words = self.names.fault(&fault.fault, &fault.installed);
+            if !during.contains(&words) {
+                during.push(words);
+            }
+        }
         match during.len() {
             0 => "none".to_owned(),
             1..=LISTED_MAX => during.join(", "),
@@ -95,84 +93,26 @@ impl Faults {
         }
     }
 
-    /// Describes the faults that were active during any of these spans, and those that were active only between them.
-    pub(crate) fn during(&self, spans: &[Span]) -> (Vec<String>, Vec<String>) {
-        let (mut during, mut between) = (Vec::new(), Vec::new());
-        let all = (spans.iter().map(|span| span.0).min(), spans.iter().map(|span| span.1).max());
-        let (Some(from_ns), Some(to_ns)) = all else { return (during, between) };
-        for fault in self.injections.iter().filter(|fault| fault.proved) {
-            let in_one = spans.iter().find_map(|span| self.words(fault, *span));
-            let list = if in_one.is_some() { &mut during } else { &mut between };
-            let Some(words) = in_one.or_else(|| self.words(fault, (from_ns, to_ns))) else { continue };
-            // Each is listed once, such that the list begins and ends with the faults next to the evidence.
-            if list.first() != Some(&words) {
-                list.retain(|listed| *listed != words);
-                list.push(words);
-            }
-        }
-        between.retain(|words| !during.contains(words));
-        (during, between)
+    /// The faults that took effect, each with the time in which it may have had one. That begins before its probe ends.
+    pub(crate) fn proved(&self) -> impl Iterator<Item = (&Injection, Span)> {
+        let proved = self.injections.iter().filter(|fault| fault.proved);
+        proved.map(|fault| (fault, self.down(fault).unwrap_or((fault.from_ns, fault.to_ns))))
     }
 
-    /// The faults in this span that hit this node or its links, or else all of them.
-    pub(crate) fn during_at(&self, span: Span, node: &str) -> Vec<String> {
-        let hits = |effects: &Effects| {
-            effects.all_nodes().contains(node)
-                || [Effect::LinkCut, Effect::LinkDegraded].iter().any(|&it| effects.may_affect(it, node))
-        };
-        let own = self.injections.iter().filter(|fault| fault.proved && hits(&fault.effects));
-        let mut own = Vec::from_iter(own.filter_map(|fault| self.words(fault, span)));
-        own.dedup();
-        if own.is_empty() { self.during(&[span]).0 } else { own }
-    }
-
-    /// The faults that began in this span, each with its time and its words. One that stopped nodes stands once for each.
-    pub(crate) fn begun(&self, (from_ns, to_ns): Span) -> Vec<(u64, String, Option<&str>)> {
-        let mut begun = Vec::new();
-        for fault in self.injections.iter().filter(|fault| fault.proved) {
-            let words = self.names.fault(&fault.fault, &fault.installed);
-            begun.extend(self.stopped(fault).map(|it| (it.from_ns, words.clone(), Some(&*it.node))));
-            begun.push((fault.in_force_ns, words, None));
-        }
-        begun.retain(|(time_ns, ..)| (from_ns..=to_ns).contains(time_ns));
-        begun
-    }
-
-    /// What the fault did in this span, if anything. Once the healing has begun, nodes that were restarted are no
-    /// longer affected.
-    fn words(&self, fault: &FaultWindow, span: Span) -> Option<String> {
-        let whole = || self.names.fault(&fault.fault, &fault.installed);
-        if overlap(span, (fault.in_force_ns, fault.healing_ns)) {
-            return Some(whole());
-        }
-        let stopped: Vec<&Outage> = self.stopped(fault).collect();
-        if stopped.is_empty() {
-            let is_healing = overlap(span, (fault.healing_ns, fault.to_ns));
-            return is_healing.then(|| format!("the healing of {}", whole()));
-        }
-        let down = stopped.into_iter().filter(|outage| overlap(span, (outage.from_ns, outage.to_ns)));
-        let mut down: Vec<&str> = down.map(|outage| &*outage.node).collect();
-        down.sort_unstable();
-        down.dedup();
-        let mut installed = fault.installed.clone();
-        installed["nodes"] = down.clone().into();
-        (!down.is_empty()).then(|| self.names.fault(&fault.fault, &installed))
-    }
-
-    /// The periods in which nodes were down because of the fault.
-    fn stopped<'f>(&'f self, fault: &'f FaultWindow) -> impl Iterator<Item = &'f Outage> {
+    /// From the first stop of a node by the fault until the last of these nodes was restarted.
+    fn down(&self, fault: &FaultWindow) -> Option<Span> {
         let by_it = |outage: &&Outage| (fault.from_ns..=fault.healing_ns).contains(&outage.from_ns);
-        self.outages.iter().filter(by_it).filter(|outage| fault.nodes().any(|node| node == outage.node))
+        let stopped =
+            self.outages.iter().filter(by_it).filter(|it| fault.nodes().any(|node| node == it.node));
+        let (from_ns, to_ns) = hull(stopped.map(|outage| (outage.from_ns, outage.to_ns)))?;
+        Some((from_ns, to_ns.max(fault.healing_ns)))
     }
 
-    /// The same faults, except that one that stopped nodes lasts from the first stop until the last of these nodes was
-    /// restarted.
+    /// The same faults, except that one that stopped nodes lasts as long as they were down.
     pub(crate) fn with_true_times(&self) -> Vec<FaultWindow> {
         let lasted = |fault: &FaultWindow| {
-            let from_ns = self.stopped(fault).map(|outage| outage.from_ns).min()?;
-            let to_ns = self.stopped(fault).map(|outage| outage.to_ns).max()?;
-            let in_force_ns = fault.in_force_ns.min(from_ns);
-            Some(FaultWindow { in_force_ns, to_ns: to_ns.max(fault.healing_ns), ..fault.clone() })
+            let (from_ns, to_ns) = self.down(fault)?;
+            Some(FaultWindow { in_force_ns: fault.in_force_ns.min(from_ns), to_ns, ..fault.clone() })
         };
         self.injections.iter().map(|it| lasted(&it.window).unwrap_or_else(|| it.window.clone())).collect()
     }
@@ -231,14 +171,12 @@ mod tests {
     }
 
     #[test]
-    fn a_restarted_node_is_no_longer_named() {
+    fn a_kill_lasts_while_its_nodes_are_down() {
         let faults = killed();
-        let during = |spans: &[Span]| faults.during(spans);
-        let named = |name: &str| vec![name.to_owned()];
-        assert_eq!(during(&[(20, 25)]), (named("kill n1 n2"), Vec::new()));
-        assert_eq!(during(&[(32, 35), (60, 61)]), (named("kill n2"), Vec::new()));
-        assert_eq!(during(&[(42, 45)]), (Vec::new(), Vec::new()));
-        assert_eq!(during(&[(1, 2), (60, 61)]), (Vec::new(), named("kill n1 n2")));
+        assert_eq!(
+            [(10, 14), (32, 35), (42, 45)].map(|span| faults.listed(span)),
+            ["none", "kill n1 n2", "none"]
+        );
         let [kill] = &faults.with_true_times()[..] else { panic!("one fault") };
         assert_eq!((kill.in_force_ns, kill.to_ns), (15, 40));
     }

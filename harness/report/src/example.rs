@@ -13,7 +13,7 @@ use crate::exchange::Exchange;
 use crate::gist::Focus;
 use crate::keys::ids_in;
 use crate::request::Terms;
-use crate::{Judged, decisive_fault, driver, format, pairs, scripts, sentence};
+use crate::{Judged, driver, format, pairs, scripts, sentence};
 
 /// An example with at most this many requests is read at a glance.
 const SHORT_REQUESTS_MAX: usize = 6;
@@ -66,14 +66,6 @@ pub struct CitedRequest {
     pub wrong: Option<String>,
 }
 
-/// How much faults may have to do with a violation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Disturbance {
-    None,
-    Earlier,
-    Meanwhile,
-}
-
 /// How much the statements of a steered race tell about a violation, the most first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Steering {
@@ -103,13 +95,13 @@ impl<'j> Examples<'j> {
     pub(crate) fn complexity(&self, anomaly: &Anomaly) -> impl Ord + use<> {
         let requests = evidence(&self.known, anomaly, self.judged.history).len();
         let is_short = (1..=SHORT_REQUESTS_MAX).contains(&requests);
-        let disturbance = self.disturbance(anomaly);
+        let needs_no_fault = self.needs_no_fault(anomaly);
         let steering = match &anomaly.race {
-            Some(race) if race.has_outdated_read() || disturbance == Disturbance::None => Steering::Explains,
+            Some(race) if race.has_outdated_read() || needs_no_fault => Steering::Explains,
             Some(_) => Steering::Incidental,
             None => Steering::None,
         };
-        (steering, !is_short, disturbance, requests, self.end_ns(anomaly))
+        (steering, !is_short, !needs_no_fault, requests, self.end_ns(anomaly))
     }
 
     /// When the violation had happened; `None` if it cites no event.
@@ -120,16 +112,10 @@ impl<'j> Examples<'j> {
         of_operations.or_else(|| events.map(|event| event.time).max())
     }
 
-    fn disturbance(&self, anomaly: &Anomaly) -> Disturbance {
-        if anomaly.script.is_some() {
-            Disturbance::None
-        } else if sentence::faults(anomaly).is_some() {
-            Disturbance::Meanwhile
-        } else if self.end_ns(anomaly).is_some_and(|end_ns| !self.faults.any_before(end_ns)) {
-            Disturbance::None
-        } else {
-            Disturbance::Earlier
-        }
+    /// Whether it has recurred without faults, or happened before the first.
+    fn needs_no_fault(&self, anomaly: &Anomaly) -> bool {
+        let is_early = self.end_ns(anomaly).is_some_and(|end_ns| !self.faults.any_before(end_ns));
+        anomaly.script.is_some() || (is_early && anomaly.fault_at_commit.is_none())
     }
 
     /// `of_rule`: all anomalies that break its rule.
@@ -157,7 +143,7 @@ impl<'j> Examples<'j> {
             key: anomaly.key.as_ref().map(ToString::to_string),
             more_requests: 0,
             earlier_faults: self.earlier_faults(anomaly),
-            faults: match (self.faults_in_words(anomaly, &shown, &requests), self.stage(anomaly, &shown)) {
+            faults: match (self.faults_in_words(anomaly), self.stage(anomaly, &shown)) {
                 (Some(faults), Some(stage)) if anomaly.script.is_none() => {
                     Some(format!("{faults} (stage {stage})"))
                 }
@@ -176,7 +162,7 @@ impl<'j> Examples<'j> {
     fn earlier_faults(&self, anomaly: &Anomaly) -> EarlierFaults {
         if !self.knows_faults() {
             EarlierFaults::default()
-        } else if self.disturbance(anomaly) == Disturbance::None {
+        } else if self.needs_no_fault(anomaly) {
             EarlierFaults::NONE
         } else {
             self.faults.before(self.end_ns(anomaly).unwrap_or(u64::MAX))
@@ -200,27 +186,13 @@ impl<'j> Examples<'j> {
             && (self.judged.plan.is_some() || !self.faults.is_empty())
     }
 
-    fn faults_in_words(
-        &self,
-        anomaly: &Anomaly,
-        shown: &[Operation<'_>],
-        requests: &[CitedRequest],
-    ) -> Option<String> {
-        if !self.knows_faults() || anomaly.fault_at_commit.is_some() {
-            return sentence::faults(anomaly);
-        }
-        match self.disturbance(anomaly) {
-            Disturbance::None => Some("no fault was needed".to_owned()),
-            Disturbance::Earlier => self.faults.around(self.end_ns(anomaly)?),
-            Disturbance::Meanwhile => {
-                let cited = shown.iter().zip(requests).map(|(op, request)| decisive_fault::Cited {
-                    op: *op,
-                    is_wrong: request.wrong.is_some(),
-                    is_read: request.exchange.is_read,
-                });
-                decisive_fault::in_words(&self.faults, &Vec::from_iter(cited))
-                    .or_else(|| sentence::faults(anomaly))
+    fn faults_in_words(&self, anomaly: &Anomaly) -> Option<String> {
+        match sentence::faults(anomaly) {
+            _ if self.knows_faults() && self.needs_no_fault(anomaly) => {
+                Some("no fault was needed".to_owned())
             }
+            None if self.knows_faults() => self.end_ns(anomaly).map(|_| "no fault was active".to_owned()),
+            faults => faults.cloned(),
         }
     }
 

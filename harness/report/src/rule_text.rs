@@ -274,7 +274,8 @@ mod tests {
         for finding in &mut findings {
             finding.rule_results = Some(rule_results(finding, Some(&RULES)));
         }
-        let judgement = Judgement::of(findings);
+        let mut judgement = Judgement::of(findings);
+        crate::note_faults(&mut judgement, &history);
         let plan = Plan::nothing("register", "memory");
         let judged = Judged { plan: Some(&plan), ..Judged::of_file(&history, &judgement) };
         rule_text(&RuleList::of(&judged), length, Style { colours: false, width: Some(70) })

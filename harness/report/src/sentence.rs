@@ -5,15 +5,10 @@ use std::collections::BTreeSet;
 
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::suite::WORKLOAD;
-use ordeal_core::{Anomaly, Finding, History, Judgement, NamePlace, Operation, Plan, Remark, Verdict};
+use ordeal_core::{Anomaly, Finding, Judgement, NamePlace, Plan, Remark, Verdict};
 
-use crate::during::{Faults, Span, span};
 use crate::early_end::is_interruption;
-use crate::pairs::{cited, known};
 use crate::{driver, format};
-
-/// Of more faults than this, only those next to the evidence are named: the first and the last.
-const FAULTS: usize = 3;
 
 /// The first violation, or why the run is undecided, in one line; `None` if the run is valid.
 pub fn headline(judgement: &Judgement) -> Option<String> {
@@ -136,49 +131,9 @@ pub(crate) fn of(anomaly: &Anomaly) -> String {
     }
 }
 
-/// The faults during and between the operations of an anomaly.
-pub(crate) fn faults(anomaly: &Anomaly) -> Option<String> {
-    if anomaly.fault_at_commit.is_some() {
-        return anomaly.fault_at_commit.clone();
-    }
-    let during = listed(&anomaly.faults_during).map(|faults| format!("during {faults}"));
-    let between = listed(&anomaly.faults_between).map(|faults| format!("{faults} in between"));
-    let faults: Vec<String> = during.into_iter().chain(between).collect();
-    if faults.is_empty() { None } else { Some(faults.join("; ")) }
-}
-
-fn listed(faults: &[String]) -> Option<String> {
-    match faults.len() {
-        0 => None,
-        1..=FAULTS => Some(faults.join(", ")),
-        more => Some(format!("{}, {} other faults and {}", faults[0], more - 2, faults[more - 1])),
-    }
-}
-
-/// Adds to each anomaly the faults during and between its operations.
-pub fn note_faults(judgement: &mut Judgement, history: &History) {
-    let faults = Faults::of(history);
-    let known = known(history, judgement);
-    for anomaly in judgement.findings.iter_mut().flat_map(|finding| &mut finding.anomalies) {
-        let (during, between) = faults.during(&spans(anomaly, history, &known));
-        for (field, faults) in [(&mut anomaly.faults_during, during), (&mut anomaly.faults_between, between)]
-        {
-            if !faults.is_empty() {
-                *field = faults;
-            }
-        }
-    }
-}
-
-/// The intervals of the operations that the sentence is about, and the times of the harness events that the anomaly
-/// cites.
-fn spans(anomaly: &Anomaly, history: &History, known: &[Operation<'_>]) -> Vec<Span> {
-    let operations = cited(known, anomaly, history);
-    let events = anomaly.events.iter().filter_map(|index| history.event(*index));
-    let others =
-        events.filter(|event| event.process.client().is_none()).map(|event| (event.time, event.time));
-    // The anomaly also cites the operation that fits into no order, even if others prove the violation.
-    operations.iter().filter(|op| anomaly.is_shown_by(op.index())).map(span).chain(others).collect()
+/// The faults that may have caused an anomaly.
+pub(crate) fn faults(anomaly: &Anomaly) -> Option<&String> {
+    anomaly.fault_at_commit.as_ref().or(anomaly.faults.as_ref())
 }
 
 #[cfg(test)]
@@ -191,13 +146,10 @@ mod tests {
             name: "lost".to_owned(),
             message: ordeal_core::Message::new("`x` is gone.").and("More.").of_key(Some("a. b")),
             key: Some(ordeal_core::Key::Text("a. b".to_owned())),
-            faults_during: vec!["kill n1".to_owned()],
-            faults_between: vec!["pause n2".to_owned()],
+            faults: Some("during kill n1".to_owned()),
             ..Anomaly::default()
         };
-        assert_eq!(of(&anomaly), "Lost (key a. b): `x` is gone (during kill n1; pause n2 in between)");
-        let many = Anomaly { faults_between: ["a", "b", "c", "d"].map(str::to_owned).into(), ..anomaly };
-        assert!(of(&many).ends_with("; a, 2 other faults and d in between)"));
+        assert_eq!(of(&anomaly), "Lost (key a. b): `x` is gone (during kill n1)");
     }
 
     #[test]

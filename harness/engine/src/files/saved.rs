@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
-use ordeal_core::{Anomaly, History, Judgement, Plan, VerdictFile};
+use ordeal_core::{History, Judgement, Plan, VerdictFile};
 use ordeal_formats::{ReadOptions, Reader};
 use ordeal_os::beneath;
 use ordeal_runner::RunDir;
@@ -91,8 +91,7 @@ pub fn read_events(dir: &RunDir, mut take: impl FnMut(&ordeal_core::Event)) -> O
 pub fn history_of_verdict(dir: &RunDir, plan: &Plan, judgement: &mut Judgement) -> History {
     let mut history = harness_events(dir);
     ordeal_judge::add_cited(&dir.history(), &ordeal_judge::OPTIONS, judgement, &mut history, false);
-    let has_faults = |it: &Anomaly| !it.faults_during.is_empty() || !it.faults_between.is_empty();
-    if !judgement.findings.iter().flat_map(|finding| &finding.anomalies).any(has_faults) {
+    if judgement.findings.iter().flat_map(|finding| &finding.anomalies).all(|it| it.faults.is_none()) {
         ordeal_report::note_faults(judgement, &history);
     }
     ordeal_judge::note_rules_of_run(judgement, &history, plan);
