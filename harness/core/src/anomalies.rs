@@ -28,6 +28,8 @@ pub struct Anomaly {
     pub proof: Option<Vec<u64>>,
     /// The number of violations that it stands for, if the checker has counted them.
     pub total: Option<u64>,
+    /// Whether it is the mistake itself, from which other violations of its requests follow. Reports begin with it.
+    pub is_root_cause: bool,
     /// Whether something did not happen in time. That only counts if the machine has kept time.
     pub is_time_bound: bool,
     /// How long it lasted, if its events do not show that.

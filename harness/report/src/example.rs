@@ -50,6 +50,14 @@ pub struct Example {
     pub commands: Vec<(String, String)>,
 }
 
+impl Example {
+    /// Whether both are about one key, or cite the same request. They then probably have one cause.
+    pub(crate) fn shares_evidence_with(&self, other: &Example) -> bool {
+        let is_in_other = |request: &CitedRequest| other.requests.iter().any(|it| it.event == request.event);
+        (self.key.is_some() && self.key == other.key) || self.requests.iter().any(is_in_other)
+    }
+}
+
 /// A request of an example.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CitedRequest {

@@ -107,6 +107,12 @@ pub(crate) fn with_simplest_anomalies<'j>(judged: &Judged<'j>) -> Vec<(RuleResul
         let first_ns = anomaly.key.as_ref().and_then(|key| earliest_ns.get(key));
         first_ns.is_some_and(|&first_ns| Some(first_ns) < examples.end_ns(anomaly))
     };
+    let all = judged.judgement.findings.iter().flat_map(|finding| &finding.anomalies);
+    let root_cause = all.filter(|it| it.is_root_cause).min_by_key(|it| examples.end_ns(it));
+    // With examples of one incident, the other rules can be folded below its cause.
+    let is_unrelated = |anomaly: &Anomaly| {
+        root_cause.is_some_and(|root| !root.events.iter().any(|index| anomaly.events.contains(index)))
+    };
     let mut broken = Vec::new();
     let mut others = Vec::new();
     for result in merged(judged.judgement, EarlyEnd::of_run(judged)) {
@@ -122,7 +128,9 @@ pub(crate) fn with_simplest_anomalies<'j>(judged: &Judged<'j>) -> Vec<(RuleResul
             anomalies.retain(|anomaly| distinct.contains(anomaly));
         } else if anomalies.iter().any(|anomaly| anomaly.known_as.is_none()) {
             let unscripted = anomalies.extract_if(.., |it| it.script.is_none());
-            let simplest = unscripted.min_by_key(|it| (is_consequence(it), examples.complexity(it)));
+            let simplest = unscripted.min_by_key(|it| {
+                (!it.is_root_cause, is_unrelated(it), is_consequence(it), examples.complexity(it))
+            });
             anomalies.extend(simplest);
         }
         let mut distinct: Vec<&Anomaly> = Vec::new();
@@ -131,10 +139,11 @@ pub(crate) fn with_simplest_anomalies<'j>(judged: &Judged<'j>) -> Vec<(RuleResul
                 distinct.push(anomaly);
             }
         }
-        broken.push((first_ns, (result, distinct)));
+        let has_root_cause = distinct.iter().any(|it| it.is_root_cause);
+        broken.push(((!has_root_cause, first_ns), (result, distinct)));
     }
     // A cause comes before its consequences.
-    ordeal_core::sorting::sort_by_number(&mut broken, |(first_ns, _)| first_ns.unwrap_or(0));
+    ordeal_core::sorting::sort_by_key(&mut broken, |(rank, _)| *rank);
     broken.into_iter().map(|(_, rule)| rule).chain(others).collect()
 }
 

@@ -27,7 +27,7 @@ pub(crate) const REQUEST_COLUMNS: usize = 130;
 /// How much of a list is printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Length {
-    /// At the end of a run. Beside violations, the other rules are only counted, and a key has one example.
+    /// At the end of a run. Beside violations, the other rules are only counted, and a cause has one example.
     Short,
     /// Every rule, and an example of each broken one.
     Full,
@@ -43,20 +43,10 @@ pub fn rule_text(list: &RuleList, length: Length, style: Style) -> String {
         out.title('!', Verdict::Unknown, &format::capitalised(standstill), "");
         out.gap();
     }
-    let mut shown_keys = Vec::new();
-    for rule in &broken {
-        let key = rule.examples.first().and_then(|example| example.key.as_ref());
-        let is_consequence = key.is_some() && shown_keys.contains(&key);
-        let has_examples = match length {
-            // The causes of a suite are all different.
-            Length::Short => (shown_keys.len() < EXAMPLES_MAX && !is_consequence) || rule.examples.len() > 1,
-            Length::Full => true,
-            Length::WithoutExamples => false,
-        };
-        if has_examples {
-            shown_keys.push(key);
-        }
-        out.broken(rule, has_examples);
+    if length == Length::Short {
+        out.causes_and_consequences(&broken);
+    } else {
+        broken.iter().for_each(|rule| out.broken(rule, length == Length::Full));
     }
     if length == Length::Short && !broken.is_empty() && !others.is_empty() {
         out.push(RULE_INDENT, &others_in_words(&others));
@@ -156,6 +146,25 @@ impl Lines {
         if !is_beside && !note.is_empty() {
             self.detail(&note);
         }
+    }
+
+    /// The broken rules, of which those that share evidence with an earlier one come last, and without an example.
+    fn causes_and_consequences(&mut self, broken: &[&ListedRule]) {
+        let mut earlier: Vec<&Example> = Vec::new();
+        let mut consequences = Vec::new();
+        for (nth, rule) in broken.iter().enumerate() {
+            match &rule.examples[..] {
+                [only] if earlier.iter().any(|it| only.shares_evidence_with(it)) => consequences.push(rule),
+                // The causes of a suite are all different.
+                examples => self.broken(rule, nth - consequences.len() < EXAMPLES_MAX || examples.len() > 1),
+            }
+            earlier.extend(&rule.examples);
+        }
+        if !consequences.is_empty() {
+            self.gap();
+            self.push(RULE_INDENT, "Probably as a consequence:");
+        }
+        consequences.iter().for_each(|rule| self.broken(rule, false));
     }
 
     fn broken(&mut self, rule: &ListedRule, has_examples: bool) {
@@ -301,6 +310,20 @@ mod tests {
     1 other rule held.
 ";
         assert_eq!(text(vec![found.clone(), found], Length::Short), expected);
+    }
+
+    #[test]
+    fn a_root_cause_comes_first_and_other_violations_of_its_requests_are_folded() {
+        let torn = |events: &[u64]| Anomaly {
+            name: "torn".to_owned(),
+            ..anomaly("It is torn.", events, Value::Null)
+        };
+        let cause = Anomaly { is_root_cause: true, ..torn(&[0, 1, 6, 7]) };
+        let folded = text(vec![invalid(vec![stale(0), cause])], Length::Short);
+        assert!(folded.starts_with("  ✗ A read is whole") && !folded.contains("It is stale"), "{folded}");
+        assert!(folded.contains("Probably as a consequence:\n  ✗ A read is fresh"), "{folded}");
+        let apart = text(vec![invalid(vec![stale(0), torn(&[6, 7])])], Length::Short);
+        assert!(apart.contains("It is torn") && !apart.contains("consequence"), "{apart}");
     }
 
     #[test]

@@ -95,6 +95,7 @@ stored_fields!(Anomaly, read_details, write_details, {
     mark: "mark",
     proof: "example",
     total: "total",
+    is_root_cause: "root_cause",
     is_time_bound: "time-bound",
     node: "node",
     fatal_line: "fatal_line",

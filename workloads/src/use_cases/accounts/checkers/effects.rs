@@ -10,7 +10,8 @@ use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Checker, Finding, History, Operation, Phases};
 use serde::Deserialize;
 
-use super::super::answers::{Account, Receipt, Transfer};
+use super::super::answers::{Receipt, Transfer};
+use super::halves::{self, Totals};
 use super::{AccountsRead, Facts, Known, Versions, change_of};
 use crate::checking::report::{Report, acknowledged, anomaly_of, answered, place_at, which};
 use crate::checking::whole_history::Batch;
@@ -30,7 +31,7 @@ const ATOMIC: Rule = Rule {
     anomalies: &["half-transfer"],
     causes: &[
         Cause::Plain("a two-phase commit participant decides alone"),
-        Cause::AfterCrash("forgets its vote in a crash"),
+        Cause::AfterCrash("a crash loses a vote or commit"),
     ],
     evidence: "transfer(s) that took effect",
 };
@@ -77,10 +78,13 @@ pub(in crate::use_cases::accounts) fn effects_checker(accounts: u64) -> impl Che
 fn check(history: &History, operations: &[Operation<'_>], accounts: u64) -> Finding {
     let facts = Facts::of(operations);
     let versions_of = facts.versions_of();
-    let mut anomalies = contradictions(&facts, &versions_of);
+    let totals = Totals::of(&facts, &versions_of, accounts);
+    let is_final_total_wrong = totals.is_wrong_in_the_end(history);
+    let mut anomalies = if is_final_total_wrong { totals.halves(&facts) } else { Vec::new() };
+    anomalies.extend(contradictions(&facts, &versions_of));
     let finals = final_versions(history, &facts);
     anomalies.extend(lost(&facts, &finals));
-    let traced = halves(&facts, &versions_of, &finals, &mut anomalies);
+    let traced = unanswered_halves(&facts, &versions_of, &finals, &mut anomalies);
     let made = facts.requests.values().filter(|request| !request.receipts.is_empty()).count();
     let snapshots = facts.seen.iter().filter(|seen| seen.op.f() == "snapshot").count();
     let mut report = Report::of(anomalies, &facts.unread);
@@ -118,27 +122,11 @@ fn check(history: &History, operations: &[Operation<'_>], accounts: u64) -> Find
         .tested(&OWN_RESPONSE, made + facts.seen.len())
         .tested(&ONCE, retried.count());
     // A version that nobody has seen hides the change that made it, but not its effect on the total.
-    if is_final_total_wrong(history, &facts, &versions_of, accounts) {
+    if is_final_total_wrong {
         let why = "the final balances have another total than the first; fix that first";
         return finding.not_tested(&ATOMIC, why).not_tested(&EXPLAINED, why);
     }
     finding
-}
-
-/// Whether a final read of all accounts has another total than they were opened with.
-fn is_final_total_wrong(
-    history: &History,
-    facts: &Facts<'_>,
-    versions_of: &Versions<'_>,
-    accounts: u64,
-) -> bool {
-    let phases = Phases::of(history);
-    let gain =
-        |it: &Account| Some(i128::from(it.balance) - i128::from(versions_of.get(&it.id)?.get(&1)?.balance));
-    let is_final_snapshot =
-        |seen: &&AccountsRead<'_>| phases.is_final(seen.op.invoke) && seen.accounts.len() as u64 == accounts;
-    let mut snapshots = facts.seen.iter().filter(is_final_snapshot);
-    snapshots.any(|seen| seen.accounts.iter().map(gain).sum::<Option<i128>>().is_some_and(|sum| sum != 0))
 }
 
 /// The responses that do not fit into one sequence of versions for each account.
@@ -424,7 +412,7 @@ fn lost(facts: &Facts<'_>, finals: &Finals<'_>) -> Vec<Anomaly> {
 
 /// Transfers without a receipt that changed one account but not the other, whose versions are all known.
 /// Returns how many transfers without a receipt were found in both accounts.
-fn halves(
+fn unanswered_halves(
     facts: &Facts<'_>,
     versions_of: &Versions<'_>,
     finals: &Finals<'_>,
@@ -461,10 +449,14 @@ fn halves(
                 which(last)
             );
             let shown_by = Vec::from_iter(request.cited().into_iter().chain([half.observed, last]));
-            let found = anomaly_of("half-transfer", Some(one), message, &shown_by);
-            anomalies.push(
-                found.blaming(last.index()).marking(format!("{other} lacks {id}, which changed {one}")),
-            );
+            let found = anomaly_of("half-transfer", Some(one), message, &shown_by).blaming(last.index());
+            let first_call = request.first_call().map(Operation::index);
+            if !anomalies
+                .iter()
+                .any(|it| it.is_root_cause && it.events.iter().any(|&at| Some(at) == first_call))
+            {
+                anomalies.push(found.marking(halves::in_words(&request.transfer, one == to)));
+            }
         }
     }
     traced

@@ -1,6 +1,7 @@
 //! The checkers of `accounts`, and what they share: what the history reveals about each version of each account.
 
 mod effects;
+mod halves;
 mod order;
 mod partition_moves;
 mod rules;

@@ -186,6 +186,26 @@ fn lost_accounts_and_transfers_are_found() {
 }
 
 #[test]
+fn a_lasting_change_of_the_total_is_traced_to_the_transfer_with_its_amount() {
+    let start = [snapshot(5, (1, 100), (1, 100)), transfer(10, 7, (2, 93), (2, 107))];
+    let lines = |a, b, last| [start.to_vec(), vec![snapshot(30, a, b), last]].concat();
+    for (a, b, mark) in [
+        ((2, 93), (1, 100), "t7 took 7 from a, and b never got it: the total has changed by -7"),
+        ((1, 100), (2, 107), "t7 gave 7 to b, and a never paid it: the total has changed by +7"),
+    ] {
+        let history = with_final_reads(&lines(a, b, snapshot(910, a, b)), Vec::new());
+        assert_eq!(
+            explanation(&effects_checker(2), &history, "half-transfer"),
+            (mark.to_owned(), vec![10, 30])
+        );
+        let passing = lines(a, b, snapshot(910, (2, 93), (2, 107)));
+        assert_eq!(check(&effects_checker(2), &passing), VALID, "only the read was torn");
+    }
+    let long_after = lines((2, 93), (2, 107), snapshot(910, (2, 93), (1, 100)));
+    assert_eq!(check(&effects_checker(2), &long_after), found("lost-transfer"));
+}
+
+#[test]
 fn responses_without_a_serial_order_are_found() {
     // A stale read: version 3 already existed.
     assert_eq!(check(&ORDER, &with(read(31, 2, 99))), found("not-serializable"));
