@@ -70,7 +70,7 @@ const SENT: Rule = Rule {
 const COMMITTED: Rule = Rule {
     sentence: "A poll returns only committed messages",
     anomalies: &["G1a", "precommitted-read", "G1c"],
-    causes: &[Cause::Plain("messages are visible before their transaction commits")],
+    causes: &[],
     evidence: "failed or transactional send(s)",
 };
 const IN_ORDER: Rule = Rule {

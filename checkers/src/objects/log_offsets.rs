@@ -50,7 +50,7 @@ const COMPLETE: Rule = Rule {
 const ORDERED: Rule = Rule {
     sentence: "A poll returns increasing offsets, none below the requested one",
     anomalies: &[DISORDERED],
-    causes: &[Cause::Plain("entries are returned unsorted, or from the wrong offset")],
+    causes: &[],
     evidence: "poll(s) with entries",
 };
 pub(crate) const RULES: CheckerRules =

@@ -48,7 +48,7 @@ pub(super) const MONOTONIC: Rule = Rule {
 const ATOMIC: Rule = Rule {
     sentence: "A transaction sees all of another's writes, or none",
     anomalies: &["fractured-read"],
-    causes: &[Cause::Plain("the writes of a transaction become visible one by one")],
+    causes: &[],
     evidence: "transaction(s) that read several keys written together",
 };
 const CAUSAL: Rule = Rule {

@@ -70,7 +70,7 @@ pub(crate) const NEVER_OLDER: Rule = Rule {
 const WRITES_IN_ORDER: Rule = Rule {
     sentence: "A client's writes become visible in their order",
     anomalies: &[MONOTONIC_WRITES],
-    causes: &[Cause::Plain("a copy applies a write before the client's earlier ones")],
+    causes: &[],
     evidence: "read(s) after seeing a later write of the key's writer",
 };
 const WRITES_AFTER_READS: Rule = Rule {

@@ -46,6 +46,9 @@ pub struct Example {
     /// The faults that it may have needed. There are none if it has recurred without any.
     #[serde(skip)]
     pub earlier_faults: EarlierFaults,
+    /// Whether its fault is known to be its cause, because that hit one of its requests at a commit.
+    #[serde(skip)]
+    pub is_caused_by_fault: bool,
     /// What the user can type next, each with its purpose.
     pub commands: Vec<(String, String)>,
 }
@@ -151,6 +154,7 @@ impl<'j> Examples<'j> {
             key: anomaly.key.as_ref().map(ToString::to_string),
             more_requests: 0,
             earlier_faults: self.earlier_faults(anomaly),
+            is_caused_by_fault: anomaly.fault_at_commit.is_some(),
             faults: match (self.faults_in_words(anomaly), self.stage(anomaly, &shown)) {
                 (Some(faults), Some(stage)) if anomaly.script.is_none() => {
                     Some(format!("{faults} (stage {stage})"))

@@ -79,13 +79,15 @@ pub(crate) fn others_in_words(rules: &[&ListedRule]) -> String {
     }
 }
 
-/// The faults of an example, and the usual cause of its rule, in sentences. Statements replace that guess.
+/// The faults of an example, and the usual cause of its rule, in sentences. Statements or a fault at a
+/// commit replace that guess, which they may contradict.
 pub(crate) fn circumstances(example: &Example, cause: &str) -> String {
     let mut sentences = Vec::new();
     if let Some(faults) = &example.faults {
         sentences.push(format!("{}.", format::capitalised(faults)));
     }
-    if !cause.is_empty() && example.race.as_ref().is_none_or(|race| race.statements.is_empty()) {
+    let has_statements = example.race.as_ref().is_some_and(|race| !race.statements.is_empty());
+    if !cause.is_empty() && !has_statements && !example.is_caused_by_fault {
         sentences.push(format!("Usual cause: {cause}."));
     }
     sentences.join(" ")
@@ -349,6 +351,13 @@ mod tests {
             ),
             "{text}"
         );
+    }
+
+    #[test]
+    fn a_fault_at_a_commit_replaces_the_usual_cause() {
+        let hit = Anomaly { fault_at_commit: Some("the commit's answer was lost".to_owned()), ..stale(4) };
+        let text = text(vec![invalid(vec![hit])], Length::Short);
+        assert!(text.contains("The commit's answer was lost.\n"), "{text}");
     }
 
     #[test]

@@ -59,7 +59,7 @@ const FORWARDS: Rule = Rule {
 const FEW_MOVES: Rule = Rule {
     sentence: "Rebalancing moves no more partitions than necessary",
     anomalies: &["moved-needlessly"],
-    causes: &[Cause::Plain("all partitions are reassigned when a node joins")],
+    causes: &[],
     evidence: "join(s)",
 };
 const BALANCED: Rule = Rule {

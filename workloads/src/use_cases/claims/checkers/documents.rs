@@ -30,7 +30,7 @@ const KEPT: Rule = Rule {
 const UNCHANGED: Rule = Rule {
     sentence: "A document stays as it was added",
     anomalies: &["changed-document"],
-    causes: &[Cause::Plain("the text or the version of a document is not stored as it was sent")],
+    causes: &[],
     evidence: "document(s) in responses",
 };
 

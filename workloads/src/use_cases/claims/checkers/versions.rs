@@ -40,7 +40,7 @@ const ONE_CHANGE: Rule = Rule {
 const WAITS: Rule = Rule {
     sentence: "A data node waits for the core version that a request needs",
     anomalies: &["version-not-reached"],
-    causes: &[Cause::Plain("a data node answers at once, although it is behind the version asked for")],
+    causes: &[],
     evidence: "request(s) that needed a version",
 };
 const NEVER_BACK: Rule = Rule {

@@ -58,7 +58,7 @@ const ONLY_ACCEPTED: Rule = Rule {
 const AS_SENT: Rule = Rule {
     sentence: "An event is processed as it was sent",
     anomalies: &["unknown-event"],
-    causes: &[Cause::Plain("a field is lost or changed when the event is stored")],
+    causes: &[],
     evidence: "processed event(s)",
 };
 const GAPLESS: Rule = Rule {

@@ -19,8 +19,8 @@ pub(super) const LATEST: Rule = Rule {
     sentence: "Every node answers from the latest score",
     anomalies: &["stale-score", "score-went-back"],
     causes: &[
-        Cause::Plain("a cache still serves the old score after a goal"),
-        Cause::AfterCrash("a crash lost the goal"),
+        Cause::Plain("a goal does not wait for every cache's invalidation or lease"),
+        Cause::AfterCrash("a crash lost it"),
     ],
     evidence: "read(s) after a goal",
 };
