@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::during::{Faults, span};
 use crate::exchange::Exchange;
-use crate::gist::Focus;
+use crate::gist::{Focus, is_wide};
 use crate::keys::ids_in;
 use crate::request::Terms;
 use crate::{Judged, driver, format, pairs, scripts, sentence};
@@ -253,14 +253,15 @@ fn rank(op: &Operation<'_>, anomaly: &Anomaly) -> u64 {
 }
 
 /// The response to another of the shown operations with the same request: one that differs, and the wrong one first.
+/// Wide records of one key are compared whatever was asked.
 fn twin(anomaly: &Anomaly, op: &Operation<'_>, shown: &[Operation<'_>], terms: Terms<'_>) -> Option<Value> {
-    let is_twin = |other: &&Operation<'_>| {
-        other.index() != op.index()
-            && (other.f(), other.key(), other.input()) == (op.f(), op.key(), op.input())
-    };
-    let twins = shown.iter().filter(is_twin);
-    let twin =
-        twins.min_by_key(|it| (it.output().is_none(), it.output() == op.output(), rank(it, anomaly)))?;
+    let is_same = |other: &Operation<'_>| (other.f(), other.input()) == (op.f(), op.input());
+    let has_wide_record = |op: &Operation<'_>| op.key().is_some() && op.output().is_some_and(is_wide);
+    let others = shown.iter().filter(|other| other.index() != op.index() && other.key() == op.key());
+    let twins = others.filter(|other| is_same(other) || (has_wide_record(op) && has_wide_record(other)));
+    let twin = twins.min_by_key(|it| {
+        (it.output().is_none(), it.output() == op.output(), !is_same(it), rank(it, anomaly))
+    })?;
     let response = terms(twin.invoke, twin.output()).map(|request| request.response);
     Some(response.or_else(|| twin.output().cloned()).unwrap_or_default())
 }

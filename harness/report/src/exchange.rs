@@ -209,6 +209,26 @@ mod tests {
     }
 
     #[test]
+    fn a_wide_record_shows_the_fields_that_differ_and_a_map_is_counted() {
+        let record = |state: &str| {
+            let mut record = Value::from_iter(('a'..='z').map(|name| (name, 0)));
+            record["state"] = state.into();
+            record
+        };
+        let gist = Gist::of_result(&record("paid"), Focus::default(), Some(&record("new")));
+        assert_eq!(gist.first(gist.len()), r#"{state: "paid", …}"#);
+        let alone = text(record("due"), record("paid"), Focus::default(), 60);
+        assert_eq!(alone, r#"POST /trades/t1 {state: "due", a: 0, …} → {state: "paid"}"#);
+        let map = Value::from_iter((0..20).map(|nth| (format!("a{nth}"), 0)));
+        assert_eq!(text(Value::Null, map.clone(), Focus::default(), 60), "POST /trades/t1 → {20 items}");
+        let focus = Focus { ids: &["a3", "a7"], text: "a3 paid a7" };
+        assert_eq!(
+            text(json!({ "ids": [1, 2, 3, 4, 5] }), json!({ "of": map }), focus, 80),
+            "POST /trades/t1 {ids: [1, 2, 3, 4, 5]} → {of[a3]: 0, of[a7]: 0}"
+        );
+    }
+
+    #[test]
     fn an_error_is_shown_with_its_reason() {
         assert_eq!(reason(r#"HTTP 503 {"definite":true,"error":"no majority"}"#), "HTTP 503 no majority");
         assert_eq!(reason("refused {"), "refused {");

@@ -11,12 +11,16 @@ use crate::pairs::cut;
 
 /// A longer list is only counted, apart from the element that matters.
 const ITEMS_MAX: usize = 4;
-/// An object with more fields than this is a map, and is treated like a list.
+/// An object with more fields than this is a map if their names are ids, and is then treated like a list.
 const RECORD_FIELDS_MAX: usize = 12;
+/// An object with more fields than this is always a map.
+const WIDE_RECORD_FIELDS_MAX: usize = 200;
 /// A violation may depend on any value of a record with at most this many.
 const SMALL_RECORD: usize = 4;
 /// The most characters of a field.
 const FIELD_CHARS_MAX: usize = 160;
+/// The most characters of a list in a request that is written out.
+const SENT_LIST_CHARS_MAX: usize = 80;
 /// The field that only tells a request from its retries.
 const REQUEST_ID: &str = "request_id";
 
@@ -46,6 +50,9 @@ pub(crate) struct Gist {
     /// The number of fields of [`Detail::Full`].
     #[serde(default)]
     full: usize,
+    /// Whether the value has further fields, which are never shown.
+    #[serde(default)]
+    has_more: bool,
 }
 
 impl Gist {
@@ -61,6 +68,14 @@ impl Gist {
         let mut fields = ranked(value, focus);
         if let Some(amount) = fields.iter_mut().find(|field| field.value.is_number()) {
             amount.is_evidence = true;
+        }
+        // What was sent is no search result, so a list is written out if it fits.
+        for list in fields.iter_mut().filter(|it| it.value.is_array() && element(it.value, focus).is_none()) {
+            let items = list.value.as_array().into_iter().flatten().map(|item| written(item, focus));
+            let whole = format!("[{}]", Vec::from_iter(items).join(", "));
+            if whole.len() <= SENT_LIST_CHARS_MAX {
+                list.text = whole;
+            }
         }
         for id in fields.iter_mut().filter(|it| it.path == REQUEST_ID) {
             id.is_evidence = is_repeated || id.value.as_str().is_some_and(|id| shows(focus.text, id));
@@ -80,7 +95,14 @@ impl Gist {
         if let Some(twin) = twin.filter(|twin| twin.is_object()) {
             contrast(&mut fields, &ranked(twin, focus), focus);
         }
-        Gist::of_fields(fields)
+        // In a wide record, the other fields would hide the evidence.
+        let has_more = fields.len() > RECORD_FIELDS_MAX;
+        if has_more {
+            let evidence = fields.iter().filter(|field| field.is_evidence).count();
+            ordeal_core::sorting::sort_by_key(&mut fields, |field| !field.is_evidence);
+            fields.truncate(if evidence == 0 { SMALL_RECORD + 1 } else { evidence });
+        }
+        Gist { has_more, ..Gist::of_fields(fields) }
     }
 
     fn of_fields(mut fields: Vec<Ranked<'_>>) -> Gist {
@@ -91,7 +113,7 @@ impl Gist {
         ordeal_core::sorting::sort_by_key(&mut fields, |field| !field.is_evidence);
         let text = |field: &Ranked<'_>| cut(&format!("{}: {}", field.path, field.text), FIELD_CHARS_MAX);
         let full = if values <= SMALL_RECORD { values } else { evidence };
-        Gist { fields: fields.iter().map(text).collect(), is_object: true, full }
+        Gist { fields: fields.iter().map(text).collect(), is_object: true, full, has_more: false }
     }
 
     pub(crate) fn name_nodes(&mut self, names: &NodeNames) {
@@ -116,7 +138,7 @@ impl Gist {
 
     pub(crate) fn first(&self, count: usize) -> String {
         let shown = self.fields[..count].join(", ");
-        let more = if count < self.fields.len() { ", …" } else { "" };
+        let more = if count < self.fields.len() || self.has_more { ", …" } else { "" };
         if self.is_object { format!("{{{shown}{more}}}") } else { shown }
     }
 }
@@ -171,7 +193,7 @@ fn flatten<'v>(field: Field<'v>, focus: Focus<'_>, fields: &mut Vec<Field<'v>>) 
     let first = |own: Option<usize>| field.id.into_iter().chain(own).min();
     let records = named_records(field.value, focus);
     match field.value {
-        Value::Object(record) if (1..=RECORD_FIELDS_MAX).contains(&record.len()) => {
+        Value::Object(record) if is_record(record) => {
             let is_inner = !field.path.is_empty();
             let of_record = place(&|id| is_inner && record.values().any(|value| value == id));
             for (name, value) in record {
@@ -222,8 +244,12 @@ fn subjects<'f>(focus: Focus<'f>) -> Vec<&'f str> {
 }
 
 /// The records of a list that one id does not pick, each with its place: the few with the same id of the focus's text,
-/// or those that alone have one of its numbers.
-fn named_records<'v>(list: &'v Value, focus: Focus<'_>) -> Vec<(usize, &'v Value)> {
+/// or those that alone have one of its numbers. Of a map, they are those with an id of that text.
+fn named_records<'v>(list: &'v Value, focus: Focus<'_>) -> Vec<(String, &'v Value)> {
+    if let Value::Object(map) = list {
+        let is_named = |id: &str| focus.ids.contains(&id) && shows(focus.text, id);
+        return map.iter().filter(|(id, _)| is_named(id)).map(|(id, item)| (id.clone(), item)).collect();
+    }
     let mut named = Vec::new();
     let records = list.as_array().filter(|items| items.len() > 1 && items[0].is_object());
     for subject in subjects(focus) {
@@ -234,7 +260,7 @@ fn named_records<'v>(list: &'v Value, focus: Focus<'_>) -> Vec<(usize, &'v Value
     }
     named.sort_unstable_by_key(|(place, _)| *place);
     named.dedup();
-    named
+    named.into_iter().map(|(place, item)| (place.to_string(), item)).collect()
 }
 
 /// How much a value tells by itself, in descending order.
@@ -321,8 +347,20 @@ fn written(value: &Value, focus: Focus<'_>) -> String {
 
 /// Whether it is a record, or a map with an element that the focus names.
 fn has_fields(value: &Value, focus: Focus<'_>) -> bool {
-    let is_record = |fields: &Map<String, Value>| (1..=RECORD_FIELDS_MAX).contains(&fields.len());
     value.as_object().is_some_and(|fields| is_record(fields) || element(value, focus).is_some())
+}
+
+fn is_record(fields: &Map<String, Value>) -> bool {
+    let ids = || fields.keys().filter(|name| name.contains(|c: char| c.is_ascii_digit())).count();
+    match fields.len() {
+        1..=RECORD_FIELDS_MAX => true,
+        count => count <= WIDE_RECORD_FIELDS_MAX && 2 * ids() < count,
+    }
+}
+
+/// Whether only some of its fields can be shown, so that it needs another value to be compared with.
+pub(crate) fn is_wide(value: &Value) -> bool {
+    ranked(value, Focus::default()).len() > RECORD_FIELDS_MAX
 }
 
 /// A few simple values, one record, or the steps of a transaction, which are all needed.
