@@ -21,15 +21,16 @@ const USUAL_WIDTH: usize = 100;
 
 pub(crate) struct HistoryRequest<'a> {
     pub(crate) excerpt: &'a Excerpt,
-    /// Nothing outside these is shown.
+    /// No operation outside these is shown. With logs, the lines and the faults between them are.
     pub(crate) periods: Option<Periods>,
     /// Whether the nodes' logs are merged in.
     pub(crate) has_logs: bool,
 }
 
 impl HistoryRequest<'_> {
-    fn has_time(&self, time_ns: u64) -> bool {
-        self.periods.as_ref().is_none_or(|periods| periods.contains(time_ns))
+    fn has(&self, event: &Event) -> bool {
+        let explains = self.has_logs && event.process.client().is_none();
+        self.periods.as_ref().is_none_or(|it| it.contains(event.time) || (explains && it.spans(event.time)))
     }
 }
 
@@ -48,7 +49,7 @@ pub(crate) fn show(dir: &RunDir, request: &HistoryRequest<'_>) -> anyhow::Result
     let path = dir.history();
     let read = file::open(&path, &OPTIONS, &events())?.0.events(&mut |event| {
         let mut choice = chosen.take(event);
-        choice.is_chosen &= request.has_time(event.time);
+        choice.is_chosen &= request.has(event);
         form.add(event, choice, &mut text);
         // Faults alone would bury the error about a mistyped key.
         if !chosen.lacks_key() {
@@ -134,17 +135,19 @@ fn log_line(LogLine { node, time_ns, text }: &LogLine, names: &NodeNames) -> Str
     plain(&format!("log {:>9.3} s  {node}{name}  {text}\n", *time_ns as f64 / 1e9)).into_owned()
 }
 
-/// The lines of the chosen nodes from the time of the chosen events, and those that name the key.
+/// The lines of the chosen nodes from the first cited request to the last. Without a violation, they are those from the
+/// time of the chosen events, and those that name the key.
 fn logs(dir: &RunDir, request: &HistoryRequest<'_>, chosen: &Chosen<'_>) -> Vec<LogLine> {
     let excerpt = request.excerpt;
-    let near = excerpt.is_sparse().then(|| times_of_chosen(dir, excerpt, chosen.clone()));
+    let is_sparse = excerpt.is_sparse() && request.periods.is_none();
+    let near = is_sparse.then(|| times_of_chosen(dir, excerpt, chosen.clone()));
     // A number could be anything.
     let key = excerpt.key.as_deref().filter(|key| key.parse::<i64>().is_err());
     let lines = lines_where(dir, |node, time_ns, text| {
         let has_key = key.is_some_and(|key| words(text).any(|word| word == key));
         chosen.has_node(node)
             && excerpt.has_time(time_ns)
-            && request.has_time(time_ns)
+            && request.periods.as_ref().is_none_or(|periods| periods.spans(time_ns))
             && (has_key || near.as_ref().is_none_or(|near| near.contains(time_ns)))
     });
     if lines.is_empty() && !dir.log_times().exists() && dir.path().join("nodes").exists() {

@@ -23,6 +23,11 @@ impl Periods {
         self.0.get(next).is_some_and(|(from_ns, _)| *from_ns <= time_ns)
     }
 
+    /// Whether the time is in a period, or between two.
+    pub(crate) fn spans(&self, time_ns: u64) -> bool {
+        self.0.first().zip(self.0.last()).is_some_and(|(first, last)| (first.0..=last.1).contains(&time_ns))
+    }
+
     /// `1.250 to 1.800 s and 9.000 to 9.500 s`.
     pub(crate) fn in_words(&self) -> String {
         let words = |&(from_ns, to_ns): &(u64, u64)| {

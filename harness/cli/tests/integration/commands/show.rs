@@ -117,6 +117,15 @@ fn a_terminal_has_a_line_for_each_operation_and_a_pipe_for_each_event() {
 }
 
 #[test]
+fn the_logs_of_a_violation_have_the_lines_between_its_requests() {
+    let dir = logged_run();
+    // The cited requests are at 0.1 s and at 9 s.
+    let between = json!({ "time": 5_000_000_000_u64, "node": "n1", "log": "stderr.log", "bytes": 18 });
+    std::fs::write(dir.path("results/a/run/log-times.jsonl"), format!("{between}\n")).unwrap();
+    call(&dir, "show --logs").exits(0).prints("s  n1  late");
+}
+
+#[test]
 fn logs_are_merged_into_the_history_and_read_after_the_run() {
     let dir = logged_run();
     let all =
