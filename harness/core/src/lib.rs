@@ -166,6 +166,7 @@ pub use scheduler::{
 };
 pub use settings::{
     Availability, BrokenPair, Damage, Derived, NamedSteps, SettingError, Settings, StorePort, TIME_MS_MAX,
+    Tries,
 };
 pub use share::Share;
 pub use split::words;

@@ -74,6 +74,8 @@ marks! {
     long: Option<bool> = FLAG;
     /// How it relates to the other steps of its scenario.
     scenario: Option<ScenarioMark> = r#"an object like {"number": 1, "step": 2}"#;
+    /// Its try in a run of `--again`, and its position in that try, both from 1.
+    of_try: Option<[u32; 2]> = "two numbers";
     /// When it is injected in a repetition of a test suite.
     placement: Option<Placement> = r#"an object like {"when": "before-suite"}"#;
     /// `primary` stands for only one of the primaries: the one at this position, modulo their number.

@@ -221,6 +221,11 @@ impl Plan {
         self.faults.iter().any(|step| step.marks.scenario.is_some())
     }
 
+    /// Whether its faults are the tries of `--again`.
+    pub fn has_tries(&self) -> bool {
+        self.faults.iter().any(|step| step.marks.of_try.is_some())
+    }
+
     /// An empty plan: one node, no operations and no faults.
     pub fn nothing(workload: &str, target: &str) -> Plan {
         Plan {

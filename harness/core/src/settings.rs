@@ -81,9 +81,12 @@ pub struct Settings {
     /// The only services of the Compose files that start, with their dependencies.
     pub compose_services: Option<Vec<String>>,
 
+    /// What `--again` must try before the run is valid. A plan that is run in another way loses it.
+    pub tries: Option<Tries>,
+
     /// The file of `--requests`.
     pub requests: Option<String>,
-    /// The pairs of its writes that `--known` accepts.
+    /// The violations that `--known` or the manifest accepts.
     pub known: Option<Vec<String>>,
     /// The only pairs that race, because `--again` asks whether they still go wrong.
     pub again: Option<Vec<BrokenPair>>,
@@ -102,6 +105,23 @@ pub struct Settings {
     pub suite_reconnects: Option<bool>,
     /// How soon after a fault a stack has completed or undone each write of a test suite.
     pub suite_completes_ms: Option<u64>,
+}
+
+/// How often what led to a violation must happen again, and what one try consists of.
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Tries {
+    /// How many must take effect.
+    pub needed: u32,
+    /// The number of its faults.
+    pub steps: u32,
+    /// The load after them.
+    pub load_ms: u64,
+    /// Whether it has a burst of clients. All bursts are in the warm-up.
+    pub has_burst: bool,
+    /// A part of it that one cluster cannot have many times, in words.
+    pub once: Option<String>,
 }
 
 /// Two requests whose race has gone wrong in an earlier run.

@@ -13,6 +13,7 @@ pub mod pool;
 pub mod quote;
 pub mod run;
 pub mod shrink;
+mod suspects;
 
 pub use campaign::Options;
 pub use error::Error;

@@ -8,6 +8,7 @@ mod faults;
 mod files;
 mod read_back;
 mod tally;
+mod tries;
 pub(crate) mod unmet;
 
 use ordeal_core::text::listed;
@@ -46,6 +47,7 @@ pub(crate) fn checker(dir: &RunDir, plan: &Plan, workload: &dyn Workload) -> Box
         of_harness: History::default(),
         indexes: Indexes::default(),
         reads: FinalReads::new(read_back.clone(), on_each_node),
+        tries: plan.settings.tries.clone().map(tries::Counter::new),
     })
 }
 
@@ -55,12 +57,14 @@ struct Evidence {
     of_harness: History,
     indexes: Indexes,
     reads: FinalReads,
+    tries: Option<tries::Counter>,
 }
 
 impl Intake for Evidence {
     fn take(&mut self, op: &Operation<'_>) {
         std::iter::once(op.invoke).chain(op.complete).for_each(|event| self.indexes.take(event));
         self.reads.take(op);
+        self.tries.iter_mut().for_each(|tries| tries.take(op));
     }
 
     fn mark(&mut self, event: &Event) {
@@ -93,12 +97,17 @@ impl Intake for Evidence {
             };
             all.extend(unmet.into_iter().map(|why| (obligation, why)));
         }
+        let few_tries = self.tries.as_ref().and_then(|tries| tries.unmet(events, &mut tally));
+        all.extend(few_tries.map(|why| (Obligation::Faults, why)));
         tally.left_out.extend(ordeal_workloads::untested_retries(plan));
         let (mut obligations, unmet): (Vec<Obligation>, Vec<Unmet>) = all.into_iter().unzip();
         obligations.dedup();
         let verdict = if unmet.is_empty() { Verdict::Valid } else { Verdict::Unknown };
         let mut finding = Finding::new(finding_names::OBLIGATIONS, verdict, summary(&unmet, &tally.met));
         finding.run.unmet = Some(obligations);
+        if let Some(tries) = tally.tries {
+            finding = finding.with_remarks(Remark::Note, [tries]);
+        }
         finding.with_remarks(Remark::LeftOut, tally.left_out)
     }
 }
@@ -118,6 +127,10 @@ pub(crate) fn conclude(findings: &mut Findings) {
     else {
         return;
     };
+    if findings.iter().any(|(_, finding)| finding.verdict > Verdict::Valid) {
+        // Its note says which rate the tries exclude.
+        own.remarks.remove(&Remark::Note);
+    }
     for (subject, finding) in findings.iter_mut() {
         for phrase in finding.remarks.remove(&Remark::LeftOut).unwrap_or_default() {
             append(own.remarks.get_mut(&Remark::LeftOut), phrase);

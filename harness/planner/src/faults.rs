@@ -119,9 +119,11 @@ pub(crate) fn keep_faults(
     // Faults added by hand may be out of order.
     sort_by_number(&mut plan.faults, |step| step.at_ms);
     let adds_a_node = |name: &String| ordeal_nemesis::find(name).is_some_and(Kind::adds_a_node);
+    // The steps of tries may name nodes that had not joined yet.
+    let needs_join = plan.joining > 0 && !plan.has_tries();
     ordeal_nemesis::once_at_a_time(&plan.faults)
         .and_then(|()| ordeal_nemesis::no_more_than_can_join(&plan.faults, plan.joining))
-        .and_then(|()| match plan.joining > 0 && !plan.all_fault_kinds().iter().any(adds_a_node) {
+        .and_then(|()| match needs_join && !plan.all_fault_kinds().iter().any(adds_a_node) {
             true => Err("`joining` has no effect without a `join` fault; add one".to_owned()),
             false => Ok(()),
         })

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use ordeal_core::{BrokenPair, DiskModel};
+use ordeal_core::{BrokenPair, DiskModel, Plan};
 
 /// The settings of a run. Each is described at the flag of `ordeal run` with the same name. What is left out comes from
 /// the stored plan, the manifest or Ordeal's defaults.
@@ -24,6 +24,8 @@ pub struct RunRequest {
     pub known: Vec<String>,
     /// What `--again` has read from its run.
     pub again: Option<Vec<BrokenPair>>,
+    /// What `--again` has made of the plan in the file `plan`.
+    pub plan_of_tries: Option<Box<Plan>>,
     pub stores: Vec<String>,
     pub plan: Option<PathBuf>,
     pub load: Option<String>,

@@ -273,6 +273,10 @@ fn draft(request: &RunRequest) -> Result<(Plan, System), PlanError> {
 /// The plan of a file, and its system.
 fn reread(file: &Path, request: &RunRequest) -> Result<(Plan, System), PlanError> {
     let mut plan = read_plan(file)?;
+    plan.settings.tries = None;
+    if let Some(tries) = &request.plan_of_tries {
+        plan.clone_from(tries);
+    }
     let mut system = moved::system_of(&mut plan, request)?;
     requests::adapt(&mut system, request, Some(&plan))?;
     with_secrets(&mut plan).for_each(|text| *text = secrets::reveal(text));

@@ -88,7 +88,12 @@ async fn prepare(
     cluster.start_load().await?;
     let (later_rounds, _) =
         tokio::join!(first_round, wait_until(Instant::now() + warmup / 2, &mut interrupt));
-    cluster.burst().await?;
+    for _ in 0..cluster.config.plan.settings.tries.as_ref().map_or(1, |tries| tries.needed) {
+        if cluster.is_interrupted() || cluster.config.progress.violation().borrow().is_some() {
+            break;
+        }
+        cluster.burst().await?;
+    }
     Ok((later_rounds, warmup / 2))
 }
 

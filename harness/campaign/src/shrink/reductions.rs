@@ -43,6 +43,7 @@ pub(super) type Reduction = fn(&Best) -> Vec<Proposal>;
 /// The reductions in their order. The first ones follow the clues, and shorten all later runs most.
 pub(super) const REDUCTIONS: &[Reduction] = &[
     without_faults,
+    only_what_led_to_it,
     only_the_suspects,
     only_one_scenario,
     only_until_seen,
@@ -187,6 +188,17 @@ impl Setting {
     }
 }
 
+/// The faults that `--again` repeats.
+fn only_what_led_to_it(best: &Best) -> Vec<Proposal> {
+    let plan = &best.candidate.plan;
+    let places = &best.clues.steps;
+    if !best.is_original || plan.is_suite() || places.is_empty() {
+        return Vec::new();
+    }
+    let settings = [Setting::soon(1), Setting::soon(3).dense(), Setting::soon(6)];
+    settings.into_iter().filter_map(|setting| only_if_fewer(best, places, setting)).collect()
+}
+
 /// The few faults that the violation points to. One unlucky run rejects a plan, so the first suspect gets several.
 fn only_the_suspects(best: &Best) -> Vec<Proposal> {
     let choices = [
@@ -218,17 +230,19 @@ fn with_suspects(best: &Best, choices: &[(Range<usize>, Setting)]) -> Vec<Propos
         return Vec::new();
     }
     let ranked = best.clues.suspects(plan, best.seen.ms);
-    let proposal = |(ranks, setting): &(Range<usize>, Setting)| {
-        let places = ranked.get(ranks.clone())?;
-        let is_repeatable = |place: &usize| suspects::is_repeatable(&plan.faults[*place], best.registry);
-        let is_possible = setting.rounds == 1 || places.iter().all(is_repeatable);
-        is_possible.then(|| only(best, places, *setting))
-    };
     choices
         .iter()
-        .filter_map(proposal)
-        .filter(|new| new.candidate.plan.faults.len() < plan.faults.len())
+        .filter_map(|(ranks, setting)| only_if_fewer(best, ranked.get(ranks.clone())?, *setting))
         .collect()
+}
+
+fn only_if_fewer(best: &Best, places: &[usize], setting: Setting) -> Option<Proposal> {
+    let faults = &best.candidate.plan.faults;
+    let is_repeatable = |place: &usize| suspects::is_repeatable(&faults[*place], best.registry);
+    let is_possible = setting.rounds == 1 || places.iter().all(is_repeatable);
+    is_possible
+        .then(|| only(best, places, setting))
+        .filter(|new| new.candidate.plan.faults.len() < faults.len())
 }
 
 /// Each fault alone, in case the clues have misled.

@@ -104,7 +104,7 @@ pub(crate) struct RunArgs {
     /// another machine, `--target` names the manifest on this one
     #[arg(hide_short_help = true, long, value_name = "FILE", conflicts_with_all = ["workload", "upgrade", "roll_back"])]
     pub(crate) plan: Option<PathBuf>,
-    /// Ask whether the races that this run has found in a file of requests are fixed. Only those pairs race
+    /// Ask whether the violation of this run is gone: try only the faults or the races that led to it, many times
     #[arg(long, value_name = "RUN", conflicts_with_all = ["plan", "workload", "load", "url", "faults", "stages", "upgrade", "known"])]
     pub(crate) again: Option<PathBuf>,
     /// Print the plan and exit
@@ -215,7 +215,8 @@ impl RunArgs {
             Some(SkipFinalReads::Found) => ordeal_judge::SkipFinalReads::AfterViolation,
             Some(SkipFinalReads::Always) => ordeal_judge::SkipFinalReads::Always,
         };
-        let stop = self.stop_at_violation.clone().map(|anomalies| EarlyStop { anomalies, skip_final_reads });
+        let anomalies = self.stop_at_violation.clone().or(self.again.as_ref().map(|_| Vec::new()));
+        let stop = anomalies.map(|anomalies| EarlyStop { anomalies, skip_final_reads });
         RunOptions {
             files: self.cluster.files(),
             stop,

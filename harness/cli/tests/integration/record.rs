@@ -175,3 +175,11 @@ fn too_little_memory_is_reported_with_the_remedy() {
     let mut tight = (60_000..400_000).step_by(10_000).map(limited);
     tight.find(|tight| tight.stderr.contains("raise the limit")).unwrap().exits(4);
 }
+
+#[test]
+fn again_finds_a_bug_that_is_still_there_and_needs_enough_tries_to_pass() {
+    let dir = Folder::new();
+    run(&dir, "--for 5s --rate 500 --bug stale-read --stop-at-violation").exits(1);
+    dir.call("run --again run --out still").exits(1).logs("the load ends");
+    dir.call("run --again run --bug none --for 1s --warmup 0s --out short").exits(3).says("of the 20 tries");
+}

@@ -81,6 +81,8 @@ struct PacedPlan {
     has_last_rest: bool,
     /// How far the clock is behind the time of the load.
     delay_ms: u64,
+    /// The longest wait that the schedule catches up with. Tries keep their timing, so they have none.
+    catch_up_ms: u64,
     duration_ms: u64,
     limit_ms: u64,
     /// The time after which a promised failover has certainly been missed.
@@ -179,6 +181,7 @@ impl PacedPlan {
             service: Service::new(plan),
             has_last_rest: true,
             delay_ms: 0,
+            catch_up_ms: if plan.has_tries() { 0 } else { CATCH_UP_MS },
             duration_ms: plan.duration_ms,
             limit_ms: plan.load_limit_ms(),
             failover_ms: plan.settings.failover_ms.map(|ms| ms + BEYOND_FAILOVER_MS + 3 * plan.op_timeout_ms),
@@ -271,7 +274,7 @@ impl PacedPlan {
 
     /// Lets the clock go on from `at_ms` after a wait until now and this rest, unless the schedule can catch up.
     fn resume(&mut self, at_ms: u64, now_ms: u64, rest_ms: u64) {
-        if now_ms >= at_ms + self.delay_ms + CATCH_UP_MS {
+        if now_ms >= at_ms + self.delay_ms + self.catch_up_ms {
             self.hold(at_ms, now_ms + rest_ms);
         }
     }

@@ -1,52 +1,27 @@
-//! Reads from a run what its violation says about the cause: its time, its node and its key.
+//! Reads from a run what its violation says about the cause: its faults, its time, its node and its key.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use ordeal_campaign::Clues;
-use ordeal_core::{Anomaly, Effect, Injection, Plan, Timeline};
+use ordeal_core::{Effect, Injection, Plan};
 use ordeal_runner::RunDir;
 
-use crate::files::outcome::{RunOutcome, Starts};
-use crate::files::saved;
-
-/// How late a step may begin although the history records no delay.
-const LAG_MS: u64 = 1_500;
+use crate::files::outcome::RunOutcome;
+use crate::suspects::Course;
 
 /// The clues of the earliest anomaly of this name; `None` if it cites no events.
 pub(super) fn read(run: &Path, outcome: &RunOutcome, name: &str, plan: &Plan) -> Option<Clues> {
     let named = outcome.violations().filter(|anomaly| anomaly.name == name && !anomaly.events.is_empty());
-    let Anomaly { key, events, node, .. } = named.min_by_key(|anomaly| anomaly.events.iter().max())?;
-    let mut cited = Vec::new();
-    let mut of_harness = Vec::new();
-    saved::read_events(&RunDir::open(run), |event| {
-        if events.contains(&event.index) {
-            cited.push(event.clone());
-        }
-        if event.process.client().is_none() {
-            of_harness.push(event.clone());
-        }
-    })?;
-    let starts = Starts::read(run, &mut [].into())?;
-    let node = node.as_deref().or(cited.last()?.node.as_deref());
-    let injections = Timeline::of(&of_harness).injections;
-    let mut unused = BTreeSet::from_iter(0..plan.faults.len());
-    let mut on_its_node = Vec::new();
-    for injection in &injections {
-        let at_ms = starts.until(injection.from_ns).load.ms;
-        let of_kind = unused.iter().copied().filter(|place| plan.faults[*place].fault == injection.fault);
-        // Steps begin in their order, but some are skipped.
-        let nearest = of_kind.min_by_key(|place| plan.faults[*place].at_ms.abs_diff(at_ms).max(LAG_MS));
-        let Some(place) = nearest else { continue };
-        unused.remove(&place);
-        if node.is_some_and(|node| hits(injection, node)) {
-            on_its_node.push(place);
-        }
-    }
+    let anomaly = named.min_by_key(|anomaly| anomaly.events.iter().max())?;
+    let course = Course::read(&RunDir::open(run), plan, &outcome.judgement)?;
+    let last = course.history.event(*anomaly.events.iter().max()?)?;
+    let node = anomaly.node.as_deref().or(last.node.as_deref());
+    let on_its_node = course.injections.iter().filter(|(_, it)| node.is_some_and(|node| hits(it, node)));
     Some(Clues {
-        since_ms: Some(starts.until(cited.first()?.time).load.ms),
-        on_its_node,
-        has_key: key.is_some(),
+        since_ms: Some(course.starts.until(*course.times_ns(anomaly).first()?).load.ms),
+        on_its_node: on_its_node.map(|(place, _)| *place).collect(),
+        steps: course.steps(anomaly),
+        has_key: anomaly.key.is_some(),
         ..Clues::default()
     })
 }

@@ -6,4 +6,6 @@ pub(super) struct Tally {
     pub(super) met: Vec<String>,
     /// Each with the reason, and without counts, so that a campaign can merge those of its runs.
     pub(super) left_out: Vec<String>,
+    /// What the tries of `--again` show, if they are enough and nothing has gone wrong.
+    pub(super) tries: Option<String>,
 }

@@ -23,6 +23,8 @@ pub(super) enum Unmet {
     NoData { what: String, nodes: BTreeSet<String> },
     NoTraffic { what: String, why: String },
     MissingGroup { group: String, why: String },
+    FewTries { done: u32, needed: u32 },
+    OneTry { what: String },
 }
 
 impl fmt::Display for Unmet {
@@ -75,6 +77,14 @@ impl fmt::Display for Unmet {
             Unmet::MissingGroup { group, why } => format!(
                 "the faults of the group `{group}` were requested, but none can be injected here ({why}). Remove that \
                  obstacle, or leave the group out"
+            ),
+            Unmet::FewTries { done, needed } => format!(
+                "only {done} of the {needed} tries that would show that the violation is gone took effect. Give a longer \
+                 `--for`"
+            ),
+            Unmet::OneTry { what } => format!(
+                "the violation involves {what}, which one cluster cannot have many times, so this was a single try. \
+                 For more, give this run to `ordeal repeat --runs 20`"
             ),
         };
         out.write_str(&text)

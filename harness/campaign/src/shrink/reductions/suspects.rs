@@ -19,6 +19,8 @@ pub struct Clues {
     pub since_ms: Option<u64>,
     /// The indices of the faults that have hit the node of the last operation that it cites.
     pub on_its_node: Vec<usize>,
+    /// The indices of the faults that led to it.
+    pub steps: Vec<usize>,
     /// Whether it concerns one key.
     pub has_key: bool,
     /// Whether a heavier load alone could cause it.
