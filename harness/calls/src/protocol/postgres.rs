@@ -32,7 +32,7 @@ const FUNCTION_CALL: u8 = b'F';
 #[derive(Default)]
 pub(super) struct Postgres {
     has_started: bool,
-    /// The prepared statements by name, the newest first. `None` stands for one that uses no data.
+    /// The prepared statements by name, the one that was used last first. `None` stands for one that uses no data.
     prepared: VecDeque<(Vec<u8>, Option<Statement>)>,
     /// The statement that the next `Execute` runs.
     bound: Option<Statement>,
@@ -183,11 +183,14 @@ impl Postgres {
     }
 
     fn bind(&mut self, name: &[u8]) {
-        self.bound = match self.prepared.iter().find(|(known, _)| known == name) {
-            Some((_, statement)) => statement.clone(),
+        let place = self.prepared.iter().position(|(known, _)| known == name);
+        let Some(used) = place.and_then(|place| self.prepared.remove(place)) else {
             // The statement is no longer kept, so it may do anything.
-            None => Some(Statement::query("EXECUTE", "", Access::Unknown, ())),
+            self.bound = Some(Statement::query("EXECUTE", "", Access::Unknown, ()));
+            return;
         };
+        self.bound.clone_from(&used.1);
+        self.prepared.push_front(used);
     }
 
     /// Returns the label of a statement, unless it only delimits a transaction and commits nothing.

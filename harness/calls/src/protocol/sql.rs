@@ -187,10 +187,12 @@ fn possible_writer<'a>(tokens: &[&'a str]) -> Option<&'a str> {
     (tokens.len() >= TOKENS_MAX).then_some(UNKNOWN_FUNCTION)
 }
 
-/// The function that these tokens call at their beginning, unless the call has the form of `now()` or of `count(*)`.
+/// The function that these tokens call at their beginning, unless it is an aggregate, or the call has the form of `now()`.
 fn call_with_values<'a>(tokens: &[&'a str]) -> Option<&'a str> {
+    const AGGREGATES: &str = "array_agg avg count json_agg jsonb_agg max min string_agg sum";
     let ([_, ".", call @ ..] | call) = tokens;
     match call {
+        [function, ..] if AGGREGATES.split(' ').any(|it| it == *function) => None,
         // These only look like calls.
         ["select" | "distinct" | "on" | "cast", ..] | [_, "(", "select", ..] => None,
         [_, "(", ")" | "distinct", ..] | [_, "(", OPERATOR, ")", ..] => None,

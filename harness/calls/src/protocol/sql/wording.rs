@@ -13,8 +13,13 @@ const TAIL_CHARS: usize = 48;
 pub(super) fn in_words(tokens: &[String]) -> String {
     let mut tokens = Vec::from_iter(tokens.iter().map(String::as_str));
     tokens.pop_if(|last| last.ends_with('\0'));
+    let mut depth = 0;
+    let is_outer_from = |token: &&str| {
+        depth += i32::from(*token == "(") - i32::from(*token == ")");
+        depth == 0 && *token == "from"
+    };
     if tokens.first() == Some(&"select")
-        && let Some(from) = tokens.iter().position(|token| *token == "from")
+        && let Some(from) = tokens.iter().position(is_outer_from)
         && from > COLUMN_TOKENS_MAX
     {
         tokens.splice(1..from, ["…"]);

@@ -78,6 +78,8 @@ fn a_selected_function_that_is_given_values_may_write() {
         ("SELECT count(*) FROM (SELECT award(name) FROM orders) AS x", "SELECT orders: Unknown"),
         ("SELECT 1, award('a')", "SELECT award(): Unknown"),
         ("SELECT count(*), count(DISTINCT a), now(), CAST(a AS text) FROM orders", "SELECT orders: Read"),
+        ("SELECT sum(a), array_agg(b) FROM orders", "SELECT orders: Read"),
+        ("SELECT sum(award(a)) FROM orders", "SELECT orders: Unknown"),
         ("SELECT DISTINCT ON (a) a IN (1, 2), EXISTS (SELECT 1) FROM orders", "SELECT orders: Read"),
         ("SELECT a FROM orders WHERE (lower(a) = 'a') ORDER BY a, lower(b)", "SELECT orders: Read"),
         ("SELECT 1", ""),
@@ -93,6 +95,17 @@ fn a_cursor_is_read_by_calls_that_do_not_have_its_name() {
     assert_eq!(call(declaration), "DECLARE orders: Read");
     assert_eq!(call(r#"FETCH FORWARD 100 FROM "curs_7""#), "FETCH: Read");
     assert_eq!(call(r#"CLOSE "curs_7""#), "");
+}
+
+#[test]
+fn a_statement_that_is_still_used_stays_known_among_many_newer_ones() {
+    let mut decoder = Decoder::default();
+    let mut messages = vec!["Pping|SELECT 1|||".to_owned()];
+    for number in 0..2_000 {
+        messages.extend([format!("Ps{number}|SELECT 2|||"), "B|ping|||||||".to_owned(), "E|||||".to_owned()]);
+    }
+    let stream = postgres(&Vec::from_iter(messages.iter().map(String::as_str)));
+    assert_eq!(decoder.caller_sent(&stream, false).map(describe_call), None);
 }
 
 #[test]
