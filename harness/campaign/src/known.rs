@@ -11,7 +11,8 @@ use serde_json::json;
 use crate::fatal_line::general_line;
 use crate::symptom::{Impact, Symptom};
 
-/// `ANOMALY`, `ANOMALY after IMPACT` or `ANOMALY: FATAL LINE`.
+/// `ANOMALY`, `ANOMALY after IMPACT` or `ANOMALY: FATAL LINE`. A pair of requests, `A with B`, may stand for the line or
+/// for the whole.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct KnownCause {
@@ -53,6 +54,13 @@ fn nameable(anomaly: &str) -> String {
     printable(&anomaly.replace(':', " ")).replace(" after", "-after")
 }
 
+/// The names in `A with B`, sorted and without their quotes.
+fn pair_in(text: &str) -> Option<BTreeSet<&str>> {
+    let (first, second) = text.split_once(" with ")?;
+    let names = [first, second].map(|name| name.trim_matches([' ', '`']));
+    names.iter().all(|name| !name.contains(' ')).then(|| names.into())
+}
+
 impl fmt::Display for KnownCauseError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -83,9 +91,20 @@ impl KnownCause {
 
     /// Whether it covers runs with this symptom, all of which had these impacts.
     pub fn covers(&self, symptom: &Symptom, impacts: &BTreeSet<Impact>) -> bool {
-        nameable(&self.anomaly) == nameable(&symptom.anomaly)
-            && self.matches_line(symptom)
-            && self.matches_impact(impacts)
+        let has_anomaly = nameable(&self.anomaly) == nameable(&symptom.anomaly);
+        if self.is_pair() && self.pair() == symptom.fatal_line.as_deref().and_then(pair_in) {
+            return has_anomaly || self.line.is_none();
+        }
+        has_anomaly && self.matches_line(symptom) && self.matches_impact(impacts)
+    }
+
+    /// Whether it names two requests.
+    pub fn is_pair(&self) -> bool {
+        self.pair().is_some()
+    }
+
+    fn pair(&self) -> Option<BTreeSet<&str>> {
+        pair_in(self.line.as_ref().unwrap_or(&self.anomaly))
     }
 
     fn matches_line(&self, symptom: &Symptom) -> bool {
@@ -188,6 +207,14 @@ mod tests {
         assert!(covers("crash: journal 7 is empty", "crash", Some("IndexError: journal 19 is empty"), &[]));
         assert!(!covers("crash: journal 7 is empty", "crash", Some("IndexError: list index"), &[]));
         assert!(!covers("crash: journal 7 is empty", "crash", None, &[]));
+        for (text, is_covered) in [
+            ("b with a", true),
+            ("wrong-state: a with b", true),
+            ("failed-request: a with b", false),
+            ("a with a", false),
+        ] {
+            assert_eq!(covers(text, "wrong-state", Some("`a` with `b`"), &[]), is_covered, "{text}");
+        }
     }
 
     #[test]

@@ -258,8 +258,14 @@ pub(crate) enum TargetCommand {
 #[derive(Debug, clap::Args)]
 pub(crate) struct TargetCheckArgs {
     /// The manifest or Compose file, or its folder
-    #[arg(value_parser = target_path)]
-    pub(crate) target: PathBuf,
+    #[arg(value_parser = target_path, required_unless_present = "url")]
+    pub(crate) target: Option<PathBuf>,
+    /// Send each request of this `.http` file alone, and show what it changes
+    #[arg(long, value_name = "FILE", conflicts_with = "workload")]
+    pub(crate) requests: Option<PathBuf>,
+    /// Send them to this running service instead of a target. It must be on this machine, and keeps the records
+    #[arg(long, requires = "requests", conflicts_with = "target")]
+    pub(crate) url: Option<String>,
     #[command(flatten)]
     pub(crate) without: Without,
     /// Try only this workload [default: all workloads that the system serves]

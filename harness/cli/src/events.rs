@@ -12,10 +12,10 @@ use ordeal_engine::quote::argument;
 use ordeal_engine::{Engine, Event, Events};
 use ordeal_os::mutex::lock;
 use ordeal_planner::this_program;
-use ordeal_report::count;
+use ordeal_report::{Style, count};
 
 use crate::progress::{Counted, Watcher, print_above};
-use crate::terminal::warn;
+use crate::terminal::{error_width, warn};
 
 /// The progress that is being shown.
 static WATCHER: Mutex<Option<Watcher>> = Mutex::new(None);
@@ -56,6 +56,10 @@ pub(crate) fn show(event: Event<'_>) {
         }
         Event::ViolationSeen { anomaly, wanted, .. } => {
             note(format!("found `{anomaly}`; the load continues until there is {}", wanted.join(", ")));
+        }
+        Event::ViolationsCertain(judged) => {
+            let style = Style { width: error_width(), ..Style::default() };
+            print_above(&ordeal_report::violations(judged, style));
         }
         Event::RunSlowed { from, to } => note(format!(
             "the machine does not keep up with --speed {from}; starting again with --speed {to}"

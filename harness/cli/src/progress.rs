@@ -1,4 +1,5 @@
-//! Live progress on standard error: one changing line on a terminal, elsewhere a plain line per phase and stage.
+//! Live progress on standard error: one changing line on a terminal, elsewhere a plain line whenever the phase or the stage
+//! changes, or there has been none for some time.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,6 +21,8 @@ const REFRESH: Duration = Duration::from_millis(100);
 const MARGIN: usize = 2;
 /// The interval between lines that cannot be replaced.
 const LINE_INTERVAL: Duration = Duration::from_secs(5);
+/// The longest time without a line about a run.
+const SILENCE_MAX: Duration = Duration::from_secs(9);
 
 /// The line that changes, while there is one.
 static SPINNER: Mutex<Option<ProgressBar>> = Mutex::new(None);
@@ -171,6 +174,7 @@ fn in_intervals(line: impl Fn() -> Option<String>, done: &AtomicBool) {
 fn in_lines(progress: &Progress, done: &AtomicBool) {
     let start = Instant::now();
     let mut shown = None;
+    let mut last_line = start;
     let mut has_shown_broken = false;
     while !done.load(Ordering::Relaxed) {
         print_warnings(progress);
@@ -179,8 +183,9 @@ fn in_lines(progress: &Progress, done: &AtomicBool) {
             eprint(&format!("{:>6.1} s  {broken}", start.elapsed().as_secs_f64()));
         }
         let now = (progress.phase(), progress.stage(), progress.waiting());
-        if now != (None, None, None) && shown.as_ref() != Some(&now) {
+        if now != (None, None, None) && (shown.as_ref() != Some(&now) || last_line.elapsed() >= SILENCE_MAX) {
             shown = Some(now);
+            last_line = Instant::now();
             eprint(&format!("{:>6.1} s  {}", start.elapsed().as_secs_f64(), line(progress)));
         }
         std::thread::sleep(REFRESH);
@@ -198,7 +203,13 @@ fn line(progress: &Progress) -> String {
                 faults.join(" · ")
             };
         }
-        format!("{}{}  {}", outcomes(&progress.totals(), thousands), checked(progress), faults.join(" · "))
+        let doing = progress.activity().unwrap_or_else(|| faults.join(" · "));
+        format!(
+            "{}{}{}  {doing}",
+            outcomes(&progress.totals(), thousands),
+            checked(progress),
+            time_left(progress)
+        )
     };
     let stage = progress.stage().map(|name| format!("stage {name}: ")).unwrap_or_default();
     format!("{phase:<11} {stage}{}", progress.waiting().unwrap_or_else(state)).trim_end().to_owned()
@@ -253,7 +264,7 @@ fn live_line(progress: &Progress, rate: &mut Rate, room: usize) -> String {
         line.chars().count() + checked.len() + if faults.is_empty() { 0 } else { "  9 faults".len() };
     let line = if needed <= room { line + &checked } else { line };
     if faults.is_empty() {
-        return line;
+        return progress.activity().map_or(line, |doing| format!("{phase}  {doing}"));
     }
     let room = room.saturating_sub(line.chars().count() + 2);
     format!("{line}  {}", faults_in(&faults, room))

@@ -35,6 +35,8 @@ pub struct Finding {
     pub remarks: BTreeMap<Remark, Vec<String>>,
     /// A table for the report. Its first row has the headings.
     pub table: Vec<Vec<Value>>,
+    /// How each pair of a file of requests has fared.
+    pub pairs: Vec<PairResult>,
     /// The number of operations that the check has forgotten too early. If there are any, the history must be checked
     /// again from its beginning.
     pub forgotten: usize,
@@ -42,6 +44,17 @@ pub struct Finding {
     pub run: Box<RunFacts>,
     /// Measurements by name; the name includes the unit, e.g. `latency_ms_p99`.
     pub measurements: BTreeMap<String, Value>,
+}
+
+/// The races of two requests.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PairResult {
+    /// As the `known_as` of its anomalies.
+    pub name: String,
+    /// Whether it has raced enough, and no key was wrong.
+    pub has_held: bool,
+    /// Its races and their result, in words.
+    pub summary: String,
 }
 
 impl Finding {

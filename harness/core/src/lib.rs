@@ -118,7 +118,7 @@ pub use exit_reason::ExitReason;
 pub use fault_fields::FaultFields;
 pub use fault_words::{Hit, fault_in_words, fault_in_words_with, name_and_hit};
 pub use final_write::writes_fresh_key;
-pub use finding::{CommandTimes, ErrorCount, FaultCounts, Finding, Remark, RunFacts};
+pub use finding::{CommandTimes, ErrorCount, FaultCounts, Finding, PairResult, Remark, RunFacts};
 pub use generator::{Ask, EachThread, Endless, Focus, Generator, Limit, Next, Sequence};
 pub use harness::{ClockOffset, FaultReport, HarnessEvent, NodeExit, Phase};
 pub use history::{HISTORY_VERSION, History, HistoryError, Operation};

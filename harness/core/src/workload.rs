@@ -110,6 +110,11 @@ pub trait Workload: Send + Sync {
         None
     }
 
+    /// How far its undisturbed load has come, in a few words.
+    fn activity(&self) -> Option<String> {
+        None
+    }
+
     /// The probes that run beside the load of a run.
     fn probes(&self, _plan: &Plan) -> Option<Box<dyn Probes>> {
         None

@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicU64;
 use ordeal_campaign::audit::{Ran, Subject};
 use ordeal_campaign::{Decided, Shard};
 use ordeal_core::Plan;
+use ordeal_report::Judged;
 use ordeal_runner::{Progress, RunError};
 
 use crate::error::Error;
@@ -51,6 +52,8 @@ pub enum Event<'a> {
     TooFewFiles { needed: u64, allowed: u64 },
     /// A check during the run has found it. `wanted`: the anomalies at which the load ends.
     ViolationSeen { anomaly: &'a str, ends_load: bool, wanted: &'a [String] },
+    /// The run so far, with violations that no later event can explain. Each comes once.
+    ViolationsCertain(&'a Judged<'a>),
     /// The run starts again with a lower `--speed`.
     RunSlowed { from: u32, to: u32 },
     RunInterrupted,

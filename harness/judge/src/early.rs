@@ -6,7 +6,7 @@ use std::fs::File;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordeal_core::{Anomaly, Finding, Phase};
+use ordeal_core::{Anomaly, Phase};
 use ordeal_formats::{ReadError, Reader};
 use ordeal_os::threads;
 use ordeal_runner::{Checked, Progress, RunConfig};
@@ -31,13 +31,12 @@ const STEP: Duration = Duration::from_millis(20);
 /// # Errors
 /// When the history cannot be read.
 pub fn violations_so_far(config: &RunConfig) -> Result<Vec<Anomaly>, ReadError> {
-    findings_so_far(config).map(violations)
+    findings_in(&config.dir, &config.plan, &*config.workload, history_so_far(config)?).map(violations)
 }
 
-pub(crate) fn findings_so_far(config: &RunConfig) -> Result<Vec<Finding>, ReadError> {
+pub(crate) fn history_so_far(config: &RunConfig) -> Result<Reader, ReadError> {
     let file = File::open(config.dir.history()).map_err(|e| ReadError { line: 1, why: e.to_string() })?;
-    let reader = Reader::open(Box::new(file), &OPTIONS)?;
-    findings_in(&config.dir, &config.plan, &*config.workload, reader)
+    Reader::open(Box::new(file), &OPTIONS)
 }
 
 /// Which runs end without final reads.

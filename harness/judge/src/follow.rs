@@ -119,8 +119,9 @@ impl Follower for Run<'_> {
         let found = found.map(|found| [found, self.others()].concat());
         let history = &self.streamed.of_harness;
         let doubts = || detect::of_run(&self.config.dir, &self.checkers.plan, history, Stage::InProgress);
-        // Only a check of the whole history knows which anomalies a doubt withdraws.
-        let found = found.filter(|found| found.is_empty() || doubts().is_empty());
+        // Only a check of the whole history knows which anomalies a doubt withdraws, and which are known.
+        let found =
+            found.filter(|found| found.is_empty() || (self.checkers.known.is_empty() && doubts().is_empty()));
         let checked = found.map(|anomalies| Checked { until_ns, anomalies });
         self.config.progress.set_checked(checked);
         if is_at_end {

@@ -1,6 +1,7 @@
 //! Judges a run directory: the workload's checkers, those for every run, the nodes' logs and whether the run reached
 //! its end.
 
+use ordeal_campaign::KnownCause;
 use ordeal_checkers::linearizability::Budget;
 use ordeal_checkers::{Crashes, Faults, Outage, UnknownOperations};
 use ordeal_core::sorting::sort_by_key;
@@ -24,7 +25,7 @@ use crate::history::{HistoryJudged, OPTIONS, add_events, cited, judge_history};
 use crate::promises::why_untested;
 use crate::rules::{note_rules_of_run, rules_in};
 use crate::{
-    assertions, availability, crash_test, end_state, failover, leaders, load_output, logs, maelstrom,
+    assertions, availability, crash_test, end_state, failover, known, leaders, load_output, logs, maelstrom,
     obligations, panics, recovery, session, speed, stalls, wrong_failures,
 };
 
@@ -78,8 +79,18 @@ pub(crate) fn conclude(
     checkers: &RunCheckers<'_>,
     mut file: HistoryJudged,
 ) -> RunJudged {
-    let mut judgement = decide(dir, checkers, &mut file, Stage::Ended);
-    // From here on, the verdict is only explained.
+    let judgement = decide(dir, checkers, &mut file, Stage::Ended);
+    explain(dir, plan, checkers, file, judgement)
+}
+
+/// Adds what reports show to a verdict, without changing that.
+pub(crate) fn explain(
+    dir: &RunDir,
+    plan: Plan,
+    checkers: &RunCheckers<'_>,
+    mut file: HistoryJudged,
+    mut judgement: Judgement,
+) -> RunJudged {
     // The contract of a use case says which of its errors are definite, and so do replays.
     if find_pattern(&plan.workload).is_none() && !checkers.workload.properties(&plan).judges_by_replay {
         wrong_failures::note(dir, checkers.workload, &checkers.workload_plan, &mut judgement.findings);
@@ -98,7 +109,12 @@ pub(crate) fn conclude(
 }
 
 /// The verdict after all doubts. The history gets the events that it cites.
-fn decide(dir: &RunDir, checkers: &RunCheckers<'_>, file: &mut HistoryJudged, stage: Stage) -> Judgement {
+pub(crate) fn decide(
+    dir: &RunDir,
+    checkers: &RunCheckers<'_>,
+    file: &mut HistoryJudged,
+    stage: Stage,
+) -> Judgement {
     let plan = &checkers.plan;
     let history = &mut file.history;
     let mut findings = Vec::from_iter(checkers.subjects.iter().copied().zip(file.findings.drain(..)));
@@ -142,6 +158,10 @@ fn decide(dir: &RunDir, checkers: &RunCheckers<'_>, file: &mut HistoryJudged, st
             }
             _ => {}
         }
+    }
+    // A crash test lists its known violations itself.
+    if !checkers.known.is_empty() && !crash_test::is_recovery(&history.events) {
+        known::accept(&checkers.known, plan, history, &mut findings);
     }
     // Causes come before the findings that only lack their evidence.
     sort_by_key(&mut findings, |(subject, finding)| match (subject, finding.verdict) {
@@ -212,6 +232,8 @@ pub(crate) struct RunCheckers<'a> {
     pub(crate) of_answers: usize,
     /// Whether a general one may find a violation in the operations.
     pub(crate) judges_service: bool,
+    /// The violations that do not fail the run.
+    pub(crate) known: Vec<KnownCause>,
 }
 
 impl<'a> RunCheckers<'a> {
@@ -267,7 +289,17 @@ impl<'a> RunCheckers<'a> {
             checkers.push((Subject::Other, Box::new(UnknownOperations::new(functions))));
         }
         let (subjects, all) = checkers.into_iter().unzip();
-        RunCheckers { plan: plan.clone(), workload, workload_plan, all, subjects, of_answers, judges_service }
+        let known = known::causes(plan, workload);
+        RunCheckers {
+            plan: plan.clone(),
+            workload,
+            workload_plan,
+            all,
+            subjects,
+            of_answers,
+            judges_service,
+            known,
+        }
     }
 }
 

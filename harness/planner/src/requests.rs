@@ -1,4 +1,4 @@
-//! What `--requests`, `--url`, `--store` and `--known` change in a plan and in its system.
+//! What `--requests`, `--url` and `--store` change in a plan and in its system.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -46,14 +46,13 @@ pub(crate) fn adapt(
 /// Stores the settings in the plan. A new plan for a running service also gets its limits.
 pub(crate) fn apply(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanError> {
     if plan.workload != NAME {
-        return match (&request.requests, &request.known[..]) {
-            (None, []) => Ok(()),
-            _ => invalid(format!("--requests and --known do not go with the workload `{}`", plan.workload)),
+        return match &request.requests {
+            None => Ok(()),
+            Some(_) => invalid(format!("--requests does not go with the workload `{}`", plan.workload)),
         };
     }
     let file = named_file(request, Some(plan))?;
     plan.settings.requests = file.map(|file| file.display().to_string());
-    request.known.iter().for_each(|pair| plan.settings.known.get_or_insert_default().push(pair.clone()));
     plan.settings.again = request.again.clone().or(plan.settings.again.take());
     if plan.target == URL_TARGET && request.plan.is_none() {
         plan.keys = (KEYS_PER_PAIR * requests_of(plan, None)?.pairs() as u64).clamp(KEYS_MIN, KEYS_MAX);

@@ -81,6 +81,7 @@ fn resolve_with(request: &RunRequest, may_join: bool) -> Result<Resolved, PlanEr
     }
     notes.extend(requests::warnings(&plan, &*workload));
     check_promise(&*workload, &plan.promise)?;
+    settings::check_known(&plan, &*workload)?;
     let manifest = system.manifest().cloned();
     let named_disk = plan.settings.disk.or(manifest.as_ref().and_then(disk_of));
     let has_named_keys = request.keys.is_some() || manifest.is_some() && system.defaults().keys.is_some();
@@ -259,6 +260,7 @@ fn draft(request: &RunRequest) -> Result<(Plan, System), PlanError> {
         ..Plan::nothing(&workload, target)
     };
     plan.settings.derived = Some(settings::derived(&defaults));
+    plan.settings.known = system.manifest().and_then(|manifest| manifest.known.clone());
     promises.iter().try_for_each(|(name, text)| plan.set_promise(name, text))?;
     selection.unwrap_or_default().store(&mut plan);
     for (check, ms) in system.manifest().into_iter().flat_map(Manifest::eventual_checks) {

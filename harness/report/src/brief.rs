@@ -21,6 +21,13 @@ pub fn brief(judged: &Judged<'_>, length: Length, style: Style) -> String {
     without_commands(brief.out.into()).into_owned()
 }
 
+/// Only the broken rules that have an example, for a run that is still going on.
+pub fn violations(judged: &Judged<'_>, style: Style) -> String {
+    let mut list = RuleList::of(judged);
+    list.rules.retain(|rule| !rule.examples.is_empty());
+    without_commands(format!("\n{}", rule_text(&list, Length::Short, style)).into()).into_owned()
+}
+
 struct Brief<'a> {
     out: String,
     judged: &'a Judged<'a>,

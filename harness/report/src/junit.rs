@@ -1,10 +1,10 @@
-//! Verdicts as JUnit XML for CI systems: one test case per finding, or per subject of an audit. What a run has left
+//! Verdicts as JUnit XML for CI systems: one test case per finding and per pair of requests, or per subject of an audit. What a run has left
 //! out is a skipped one, and so is each rule that was not tested.
 
 use std::fmt::{self, Write};
 
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{Finding, NamePlace, Verdict};
+use ordeal_core::{Anomaly, Finding, NamePlace, Verdict};
 
 use crate::early_end::is_interruption;
 use crate::rule_list::{ListedRule, RuleList};
@@ -45,21 +45,41 @@ pub fn junit(judged: &Judged<'_>) -> String {
             Some(anomaly) => sentence::of(anomaly),
             None => finding.summary.clone(),
         },
-        details: anomalies(judged, finding),
+        details: anomalies(judged, &finding.anomalies),
     };
     let mut findings = Vec::from_iter(&judged.judgement.findings);
     sort_by_key(&mut findings, |finding| !is_interruption(finding));
-    let cases: Vec<Case> = findings.into_iter().map(case).collect();
+    let mut cases: Vec<Case> = findings.iter().copied().map(case).collect();
+    let mut undecided = Vec::new();
+    for (finding, pair) in
+        findings.iter().flat_map(|&finding| finding.pairs.iter().map(move |it| (finding, it)))
+    {
+        let name = format!("{}: {}", finding.checker, pair.name);
+        let own =
+            Vec::from_iter(finding.anomalies.iter().filter(|it| it.known_as.as_ref() == Some(&pair.name)));
+        let is_judged =
+            matches!(finding.verdict, Verdict::Valid | Verdict::Invalid) && finding.incomplete.is_none();
+        if let Some(first) = own.first() {
+            let summary = sentence::of(first);
+            cases.push(Case { name, verdict: Verdict::Invalid, summary, details: anomalies(judged, own) });
+        } else if pair.has_held && is_judged {
+            cases.push(Case {
+                name,
+                verdict: Verdict::Valid,
+                summary: String::new(),
+                details: String::new(),
+            });
+        } else {
+            let message = if pair.has_held { finding.summary.clone() } else { pair.summary.clone() };
+            undecided.push(Skipped { name, message, details: String::new() });
+        }
+    }
     let not_counted = sentence::not_counted(judged.judgement)
         .into_iter()
         .map(|it| format!("a failure that does not count: {it}"));
-    junit_with_skipped(
-        &suite,
-        Some(format::totals(judged).time_ns_max),
-        &cases,
-        &Vec::from_iter(sentence::left_out(judged.judgement).into_iter().chain(not_counted)),
-        &RuleList::of(judged).rules,
-    )
+    let left_out = Vec::from_iter(sentence::left_out(judged.judgement).into_iter().chain(not_counted));
+    undecided.extend(skipped(&left_out, &RuleList::of(judged).rules));
+    suite_text(&suite, Some(format::totals(judged).time_ns_max), &cases, &undecided)
 }
 
 /// Tests as JUnit XML, with the time that they took together.
@@ -75,9 +95,13 @@ pub fn junit_with_skipped(
     left_out: &[String],
     rules: &[ListedRule],
 ) -> String {
+    suite_text(name, time_ns, cases, &skipped(left_out, rules))
+}
+
+fn suite_text(name: &str, time_ns: Option<u64>, cases: &[Case], skipped: &[Skipped]) -> String {
     let mut out = String::new();
     // Writing to a string cannot fail.
-    let _ = write_suite(&mut out, name, time_ns, cases, &skipped(left_out, rules));
+    let _ = write_suite(&mut out, name, time_ns, cases, skipped);
     out
 }
 
@@ -133,14 +157,14 @@ fn write_suite(
     writeln!(out, "</testsuite>\n</testsuites>")
 }
 
-fn anomalies(judged: &Judged<'_>, finding: &Finding) -> String {
+fn anomalies<'a>(judged: &Judged<'_>, anomalies: impl IntoIterator<Item = &'a Anomaly>) -> String {
     let mut out = String::new();
-    for anomaly in &finding.anomalies {
+    for anomaly in anomalies {
         if anomaly.message.name_place != NamePlace::Title {
             out.extend([&anomaly.name, ": "]);
         }
         let race = crate::statements::lines(anomaly.race.as_deref(), &[]);
-        out.extend([&*anomaly.message.clone().and_lines(race), "\n"]);
+        out.extend([&*anomaly.message.clone().and_lines(race).and_lines(&anomaly.fault_at_commit), "\n"]);
         format::cited(judged, anomaly).take(EVENTS).for_each(|event| _ = writeln!(out, "  {event}"));
     }
     out

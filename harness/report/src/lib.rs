@@ -58,7 +58,7 @@ mod testing;
 mod text;
 mod transcript;
 
-pub use brief::brief;
+pub use brief::{brief, violations};
 pub use campaign::{CampaignPage, Line, RunRow, Section};
 pub use campaign_headline::Headline;
 pub use campaign_text::campaign_text;

@@ -20,6 +20,8 @@ pub struct Progress {
     info: AtomicU64,
     phase: Mutex<Option<CurrentPhase>>,
     stage: Mutex<Option<String>>,
+    /// What a load without a planned end is doing.
+    pub(crate) activity: Mutex<Option<String>>,
     is_load_over: AtomicBool,
     faults: Mutex<BTreeMap<(&'static str, InjectionId), String>>,
     pub(crate) waits: Waits,
@@ -173,6 +175,11 @@ impl Progress {
     /// The name of the stage of the run.
     pub fn stage(&self) -> Option<String> {
         lock(&self.stage).clone()
+    }
+
+    /// What the workload is doing, if it says so.
+    pub fn activity(&self) -> Option<String> {
+        lock(&self.activity).clone()
     }
 
     /// The active faults in one phrase.

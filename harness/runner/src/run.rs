@@ -106,7 +106,9 @@ async fn warm_up_and_load(
 ) -> Result<(), RunError> {
     let plan = &cluster.config.plan;
     let workload = &cluster.config.workload;
-    if plan.warmup_ms > 0 || cluster.driver.is_some() || !workload.opening(&cluster.clients.plan).is_empty() {
+    let has_opening =
+        cluster.clients.properties.judges_by_replay || !workload.opening(&cluster.clients.plan).is_empty();
+    if plan.warmup_ms > 0 || cluster.driver.is_some() || has_opening {
         cluster.enter(Phase::WarmUp).await?;
     }
     if probing == Probing::On {

@@ -129,6 +129,8 @@ with_shared_keys! {
         operations_per_key: Option<u64>,
         /// A `.http` file with the requests of a service.
         requests: Option<PathBuf>,
+        /// The violations that do not fail a run, as `--known` names them.
+        pub known: Option<Vec<String>>,
         /// The default number of nodes.
         #[serde(default = "usual_nodes")]
         pub nodes: usize,

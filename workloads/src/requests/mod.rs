@@ -23,10 +23,10 @@ use serde_json::{Value, json};
 use self::answer::recorded_body;
 pub use self::file::FileError;
 use self::file::{Kind, RequestFile};
-pub use self::judge::NAME;
 pub(crate) use self::judge::RULES;
 use self::judge::checker::RequestChecker;
 use self::judge::spec::Specification;
+pub use self::judge::{NAME, PASSED_LIMIT};
 use self::live::client::RequestClient;
 use self::live::rounds::Run;
 use self::live::session::Session;
@@ -122,6 +122,7 @@ impl Workload for Requests {
             conditional: self.functions(),
             races_while_idle: true,
             judges_by_replay: true,
+            known: self.file.known.clone(),
             writes_to_interrupt: writes.map(|write| self.file.requests[write].name.clone()).collect(),
             ..Properties::default()
         }
@@ -134,10 +135,13 @@ impl Workload for Requests {
     fn undisturbed_load(&self, plan: &Plan, phase: Phase) -> Option<Box<dyn Generator>> {
         Some(Box::new(match phase {
             Phase::FinalReads => self.run.judging(plan, self.terms(plan)),
-            Phase::Load if !self.terms(plan).has_faults && !self.terms(plan).steers => return None,
-            Phase::Load => self.run.races_before_faults(plan, self.terms(plan)),
+            Phase::Load => self.run.first_races(plan, self.terms(plan)),
             _ => self.run.learning(plan, self.terms(plan)),
         }))
+    }
+
+    fn activity(&self) -> Option<String> {
+        Some(lock(&self.run.session.activity).clone())
     }
 
     /// Its keys are read in the undisturbed load.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ordeal_core::{BrokenPair, FaultStep, INTERRUPTED_WRITES_STAGE, Plan, URL_TARGET};
 
 use super::file::{Kind, RequestFile};
-use super::judge::FAILED_REQUEST;
+use super::judge::{FAILED_REQUEST, RULES};
 
 pub(super) const LOSE_RESPONSE: &str = "lose-response";
 /// A pass needs so many timed races of each pair.
@@ -23,10 +23,12 @@ pub(super) struct Terms {
     pub(super) patience: Duration,
     /// The service, if Ordeal has not started it.
     pub(super) url: Option<String>,
-    /// The pairs that `--known` accepts. They do not race.
+    /// The pairs that `--known` accepts. They race last, on keys of their own.
     pub(super) known: Vec<[usize; 2]>,
     /// The pairs of which it only accepts that their requests fail.
     pub(super) failing: Vec<[usize; 2]>,
+    /// Its other causes, such as `lost-write`. The judge of the run accepts those.
+    pub(super) accepted: Vec<String>,
     /// With `--again`, the only pairs that race, each with the timed and the steered races that it needs.
     pub(super) again: BTreeMap<[usize; 2], Needed>,
 }
@@ -62,8 +64,13 @@ impl Terms {
             url: plan.options.get(URL_TARGET).filter(|_| plan.target == URL_TARGET).cloned(),
             ..Terms::default()
         };
-        for text in plan.settings.known.iter().flatten() {
+        for text in plan.settings.known.iter().flatten().chain(&file.known) {
             let (anomaly, names) = text.rsplit_once(':').unwrap_or(("", text));
+            let is_own = RULES.all().any(|rule| rule.anomalies.contains(&anomaly.trim()));
+            if !(is_own || anomaly.is_empty() && names.contains(" with ")) {
+                terms.accepted.push(text.clone());
+                continue;
+            }
             let pair = parse_pair(file, names).ok_or_else(|| {
                 format!(
                     "--known '{text}': expected two requests of {} that race, as in 'pay with cancel'",
@@ -78,6 +85,7 @@ impl Terms {
             let count = if *is_steered { &mut needed.steered } else { &mut needed.timed };
             *count = (*count).max(*tries as usize);
         }
+        terms.known.retain(|pair| !terms.again.contains_key(pair));
         Ok(terms)
     }
 }

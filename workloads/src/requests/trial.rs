@@ -97,6 +97,8 @@ pub(super) enum Purpose {
     Control,
     /// It shows whether a race goes wrong again.
     Again,
+    /// It shows whether a race that `--known` accepts still goes wrong.
+    Known,
     /// It shows whether the requests stay within their key, or how late their effects come.
     Proof,
     /// It shows whether the service works again after faults.
@@ -107,7 +109,7 @@ pub(super) enum Purpose {
 
 impl Purpose {
     pub(super) fn is_race(self) -> bool {
-        matches!(self, Purpose::Load | Purpose::Again)
+        matches!(self, Purpose::Load | Purpose::Again | Purpose::Known)
     }
 }
 
@@ -355,6 +357,11 @@ impl Trials {
 
     pub(super) fn of_purpose(&self, purpose: Purpose) -> impl Iterator<Item = &Trial> {
         self.all.iter().filter(move |it| it.purpose == purpose)
+    }
+
+    /// The keys of the load that were not steered.
+    pub(super) fn timed_races(&self) -> impl Iterator<Item = &Trial> {
+        self.of_purpose(Purpose::Load).filter(|it| it.schedule.is_none())
     }
 
     /// When the first request after the healing has ended; 0 if there was no healing.

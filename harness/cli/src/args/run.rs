@@ -49,9 +49,9 @@ pub(crate) struct RunArgs {
     /// calls. Point the service at that port, and start it after Ordeal; may be repeated
     #[arg(long, value_name = "PORT:HOST:PORT", requires = "url")]
     pub(crate) store: Vec<String>,
-    /// Accept that two of the requests go wrong together, and leave out their race, e.g. 'pay with cancel'; may be
-    /// repeated
-    #[arg(long, value_name = "PAIR", hide_short_help = true)]
+    /// A violation that does not make the run fail: ANOMALY, 'ANOMALY after EFFECT', 'ANOMALY: FATAL LINE', or two requests
+    /// as in 'pay with cancel'; may be repeated
+    #[arg(long, value_name = "CAUSE", hide_short_help = true)]
     pub(crate) known: Vec<String>,
     /// The faults to inject, e.g. `partition, kill`, `clock`, `all` or `none`, to which the stages are then limited, or a script like `partition(primary,
     /// one-way) every 5s for 2s; kill(n1) at 12s` (see `ordeal list faults`) [default: those of the manifest or

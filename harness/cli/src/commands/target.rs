@@ -3,13 +3,14 @@
 mod rehearsal;
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use ordeal_commands::rehearsal::logs;
 use ordeal_commands::tryout::{KEY_RANGE, KEYS, Tried, Tryout};
-use ordeal_core::{ClusterSpec, Plan, Primary, Target, Workload, names};
+use ordeal_core::{ClusterSpec, Plan, Primary, Target, URL_TARGET, Workload, names};
 use ordeal_engine::run::{resolve, signals};
 use ordeal_engine::{Error, Exit};
 use ordeal_planner::{Resolved, RunRequest, Scratch, record_options, record_roles, requests_of, workload_of};
@@ -33,13 +34,13 @@ const ELECTION_MAX: Duration = Duration::from_secs(15);
 const POLL_PAUSE: Duration = Duration::from_millis(200);
 
 pub(crate) fn check(args: &TargetCheckArgs) -> anyhow::Result<Exit> {
-    let selection = Selection::find(&args.target, &[], &args.without.services);
-    let manifest = selection.and_then(|it| it.read(&args.target)).map_err(|e| Error::Usage(e.to_string()))?;
+    let read = |target: &PathBuf| Selection::find(target, &[], &args.without.services)?.read(target);
+    let manifest = args.target.as_ref().map(read).transpose().map_err(|e| Error::Usage(e.to_string()))?;
     let workload = args.workload.as_deref();
-    let mut resolved = resolved(args, workload.unwrap_or(&manifest.workload))?;
+    let mut resolved = resolved(args, workload.or(manifest.as_ref().map(|it| &*it.workload)))?;
     let is_of_requests = resolved.plan.workload == requests::NAME;
     let requests =
-        is_of_requests.then(|| requests_of(&resolved.plan, Some(&manifest)).map(Arc::new)).transpose()?;
+        is_of_requests.then(|| requests_of(&resolved.plan, manifest.as_ref()).map(Arc::new)).transpose()?;
     if let Some(requests) = &requests {
         resolved.workload = Arc::<Requests>::clone(requests);
     }
@@ -54,7 +55,6 @@ pub(crate) fn check(args: &TargetCheckArgs) -> anyhow::Result<Exit> {
             Entered::Outside(Err(signal)) => anyhow::bail!("the check was killed by {signal}"),
         }
     }
-    let only = workload.map(|name| manifest.workload_named(name));
     let runtime = signals::runtime()?;
     let (_interrupt, interrupt) = watch::channel(false);
     let progress = Arc::new(Progress::default());
@@ -64,10 +64,13 @@ pub(crate) fn check(args: &TargetCheckArgs) -> anyhow::Result<Exit> {
         let watcher = Watcher::start(progress);
         let started = cluster.start().await;
         watcher.finish();
-        let tried = match (&started, &requests) {
-            (Ok(()), Some(requests)) => Ok(try_requests(args, &cluster, &resolved, requests).await),
-            (Ok(()), None) => try_and_rehearse(args, &cluster, &resolved, &manifest, only.as_deref()).await,
-            (Err(_), _) => Ok((Exit::Harness, Rehearsed::Skipped)),
+        let tried = match (&started, &requests, &manifest) {
+            (Ok(()), Some(requests), _) => Ok(try_requests(args, &cluster, &resolved, requests).await),
+            (Ok(()), None, Some(manifest)) => {
+                let only = workload.map(|name| manifest.workload_named(name));
+                try_and_rehearse(args, &cluster, &resolved, manifest, only.as_deref()).await
+            }
+            _ => Ok((Exit::Harness, Rehearsed::Skipped)),
         };
         let stopped = cluster.stop_completely(started).await;
         let has_failed = !matches!(tried, Ok((Exit::Valid, Rehearsed::Skipped | Rehearsed::Recovered)));
@@ -79,7 +82,11 @@ pub(crate) fn check(args: &TargetCheckArgs) -> anyhow::Result<Exit> {
         }
         stopped.context("the system could not be tried; `ordeal up --target …` starts it with a shell")?;
         let (exit, rehearsed) = tried?;
-        print_wrapped(&format!("{}\n", conclusion(exit, rehearsed)));
+        if manifest.is_some() {
+            print_wrapped(&format!("{}\n", conclusion(exit, rehearsed)));
+        } else if exit == Exit::Valid {
+            print_wrapped("The service answers. `ordeal run` with the same flags races these requests.\n");
+        }
         Ok(exit)
     }))?;
     checked.unwrap_or_else(|| {
@@ -129,7 +136,7 @@ async fn try_requests(
         return (Exit::Undecided, Rehearsed::Skipped);
     }
     print(&ordeal_report::plain(&format!("{}\n\n", requests.tour().join("\n"))));
-    if args.no_rehearsal {
+    if args.no_rehearsal || args.url.is_some() {
         return (Exit::Valid, Rehearsed::Skipped);
     }
     (
@@ -159,17 +166,23 @@ fn conclusion(exit: Exit, rehearsed: Rehearsed) -> &'static str {
 }
 
 /// The plan that `ordeal run` would follow, without faults.
-fn resolved(args: &TargetCheckArgs, workload: &str) -> anyhow::Result<Resolved> {
-    let (mut request, path) = (RunRequest::default(), args.target.display().to_string());
-    request.target = Some(if path.contains('/') { path } else { format!("./{path}") });
+fn resolved(args: &TargetCheckArgs, workload: Option<&str>) -> anyhow::Result<Resolved> {
+    let mut request = RunRequest::default();
+    let path = args.target.as_ref().map(|path| path.display().to_string());
+    request.target = path.map(|path| if path.contains('/') { path } else { format!("./{path}") });
+    request.requests = args.requests.clone();
     (request.faults, request.seed) = (Some("none".to_owned()), Some(1));
     (request.options, request.binary) = (args.options.clone(), args.binary.clone());
     request.without = args.without.services.clone();
-    match workload {
+    if let Some(url) = &args.url {
+        request.target = Some(URL_TARGET.to_owned());
+        request.options.push(format!("{URL_TARGET}={url}"));
+    }
+    match workload.filter(|_| args.requests.is_none()) {
         // A system without clients is only started. Its plan needs a load, which is not run.
-        Plan::COMMAND => request.load = Some("true".to_owned()),
-        _ => {
-            request.workload = Some(workload.to_owned());
+        Some(Plan::COMMAND) => request.load = Some("true".to_owned()),
+        workload => {
+            request.workload = workload.map(str::to_owned);
             request.is_session = true;
             request.prepare = Some("none".to_owned());
         }

@@ -21,6 +21,7 @@ fn a_broken_rule_is_shown_during_the_load_and_an_interrupt_gives_its_verdict() {
     let output = child.wait_with_output().unwrap();
     let progress = folder.read("progress");
     let rule = progress.lines().find_map(|line| line.split_once("verdict: ")).unwrap().1;
+    assert!(progress.lines().any(|line| line.trim_start().starts_with(rule)), "{progress}");
     assert!(
         output.status.code() == Some(1) && stdout(&output).contains(rule),
         "{progress}{}",

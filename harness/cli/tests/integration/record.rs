@@ -122,6 +122,15 @@ fn a_run_ends_soon_after_its_first_violation() {
 }
 
 #[test]
+fn a_known_violation_neither_ends_nor_fails_a_run_and_its_rule_is_not_held() {
+    let more =
+        "--for 2s --rate 500 --bug stale-read --stop-at-violation --known nonlinearizable --known crash";
+    let printed = run(&Folder::new(), more).exits(0).prints("it is broken, which is accepted by `--known`");
+    let printed = printed.prints("no violation matches the known `crash`");
+    assert!(!printed.stderr.contains("the load ends"), "{printed}");
+}
+
+#[test]
 #[ignore = "long"]
 fn only_the_requested_anomalies_end_a_run() {
     let more = "--for 5s --rate 500 --bug stale-read --stop-at-violation=lost,divergence";

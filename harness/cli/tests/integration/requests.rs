@@ -111,12 +111,35 @@ fn a_correct_service_is_valid_despite_noise_conflicts_and_ending_sessions() {
 }
 
 #[test]
-fn a_known_pair_is_left_out() {
+fn a_known_pair_races_last_and_the_verdict_says_whether_it_still_fails() {
     let folder = folder();
     let known = "--known 'repeated-effect: `load` with `load`'";
-    let script = format!("{RUN} --out first; [ $? = 1 ] && {RUN} --out second {known}");
-    beside(&folder, "bug-forgets-ids", &script).exits(0).prints(known).prints("accepted by `--known`");
+    let script = format!("{RUN} --out first --junit first.xml; [ $? = 1 ] && {RUN} --out second {known}");
+    let printed = beside(&folder, "bug-forgets-ids", &script).exits(0).prints(known);
+    printed.prints("accepted by `--known`").prints("`load` with `load` still went wrong");
     assert_eq!(anomalies(&folder, "first"), ["repeated-effect `load` with `load`"]);
+    let junit = folder.read("first.xml");
+    assert!(junit.contains(r#""requests: `load` with `load`"><failure"#), "{junit}");
+    assert!(junit.contains(r#""requests: `close` with `close`""#), "{junit}");
+
+    folder.replace("cards.http", "### get\n", "### get\n# @known load with load\n");
+    let script =
+        format!("ordeal target check --requests cards.http --url http://localhost:8000 && {RUN} --out fixed");
+    beside(&folder, "noisy", &script).exits(0).prints("The service answers").prints("went wrong on none of");
+}
+
+#[test]
+fn a_race_is_printed_during_the_run_and_can_end_it() {
+    let folder = folder();
+    let endless = format!("{} --keys 1000000 --for 10m", RUN.trim_end_matches(" --keys 100"));
+    let script = format!(
+        "{endless} --out stopped --stop-at-violation; [ $? = 1 ] || exit 8
+         {endless} --out watched 2>progress & run=$!
+         until grep -q 'In order: close' progress; do kill -0 $run || exit 7; sleep 0.1; done
+         kill -TERM $run; wait $run"
+    );
+    beside(&folder, "bug-unlocked-close", &script).exits(1).logs("the load ends");
+    assert!(anomalies(&folder, "watched").iter().any(|it| it.contains("close")));
 }
 
 #[test]
@@ -189,7 +212,10 @@ fn mistakes_are_refused_before_a_request_is_sent() {
     folder.call(&format!("{dry} --url http://127.0.0.1:1 --faults kill")).exits(2).logs("no processes");
     folder.call(&format!("{dry} --target memory")).exits(2).logs("a service of your own");
     folder.call("run --dry-run --url http://127.0.0.1:1").exits(2).logs("--requests");
-    folder.call("run --dry-run register --target memory --known 'a with b'").exits(2).logs("--known");
+    folder
+        .call("run --dry-run register --target memory --known 'crash after kill'")
+        .exits(2)
+        .logs("no effect `kill`");
     folder.call("run --target . --known 'card with get'").exits(2).logs("expected two requests");
     folder.replace("cards.http", "### get\n", "> {% client.log(1) %}\n### get\n");
     folder.call(&format!("{dry} --target .")).exits(0).logs("Ordeal runs no scripts");

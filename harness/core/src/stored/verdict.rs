@@ -120,6 +120,7 @@ stored_fields!(Finding, read_measurements, write_measurements, {
     independent: "independent",
     rule_results: "rules",
     table: "table",
+    pairs: "pairs",
     linearization: "linearization",
     forgotten: "operations_forgotten",
 }, groups: []);

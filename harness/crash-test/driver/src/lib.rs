@@ -59,7 +59,10 @@ pub fn crash_test(engine: &Engine, request: &CrashTestRequest) -> Result<CrashTe
     if let Some(why) = ordeal_nemesis::machine().no_fuse {
         return Err(Error::Aborted(format!("cannot record file calls: {why}")));
     }
-    run_campaign(engine, request, target.as_ref())
+    let mut request = request.clone();
+    let of_manifest = target.iter().flat_map(|it| it.plan.settings.known.iter().flatten());
+    request.options.known.extend(of_manifest.filter_map(|text| text.parse().ok()));
+    run_campaign(engine, &request, target.as_ref())
 }
 
 /// Only the workers need anything of the machine, so this also runs on a simulated engine.

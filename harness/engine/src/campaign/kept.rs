@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 
 use ordeal_campaign::Symptom;
 use ordeal_core::{History, Judgement, Plan, Totals, VerdictFile};
+use ordeal_judge::fatal_line;
 use ordeal_report::{Judged, ListedRule, RuleList};
 use ordeal_runner::RunDir;
 
 use super::rules::RuleTally;
-use crate::files::outcome::fatal_line;
 use crate::files::saved;
 
 pub struct KeptRun {

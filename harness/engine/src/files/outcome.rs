@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::{Moment, Symptom, general_line};
+use ordeal_campaign::{Moment, Symptom};
 use ordeal_core::{Anomaly, EventKind, Finding, HarnessEvent, Judgement, Phase, RunEvent, Verdict};
-use ordeal_os::text::without_colours;
+use ordeal_judge::fatal_line;
 use ordeal_os::{beneath, tail};
 use ordeal_planner::workload_of_run;
 use ordeal_runner::RunDir;
@@ -145,15 +145,6 @@ fn names_a_failure(line: &str) -> bool {
         ["abort", "assert", "cannot", "corrupt", "error", "exception", "fail", "fatal", "panic"];
     let line = line.to_lowercase();
     WORDS.iter().any(|word| line.contains(word))
-}
-
-/// The cause that the anomaly names itself, or else the general form of the log line that tells why a node has failed.
-pub fn fatal_line(anomaly: &Anomaly) -> Option<String> {
-    if let Some(cause) = anomaly.known_as.as_deref() {
-        return Some(cause.to_owned());
-    }
-    let line = general_line(&without_colours(anomaly.fatal_line.as_deref()?));
-    line.contains(char::is_alphabetic).then_some(line)
 }
 
 /// When a violation was complete.

@@ -214,8 +214,11 @@ fn steps_of_try(earlier: &Plan, causes: &BTreeMap<usize, u64>, tries: &mut Tries
         step.marks.stage.take_if(|stage| stage == RANDOM_STAGE);
         steps.push(step);
     }
-    let tail_ms = last_seen_ms.saturating_sub(steps.iter().map(FaultStep::end_ms).max().unwrap_or(0));
-    tries.load_ms = tries.load_ms.max(tail_ms.min(TAIL_MS_MAX));
+    // What the final reads have shown needs no load after its faults.
+    if last_seen_ms <= earlier.duration_ms {
+        let tail_ms = last_seen_ms.saturating_sub(steps.iter().map(FaultStep::end_ms).max().unwrap_or(0));
+        tries.load_ms = tries.load_ms.max(tail_ms.min(TAIL_MS_MAX));
+    }
     steps
 }
 

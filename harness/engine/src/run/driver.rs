@@ -14,6 +14,7 @@ use tokio::runtime::Runtime;
 use crate::error::Result;
 use crate::event::{Event, Events};
 use crate::run::deadline;
+use crate::run::judge::masked;
 
 /// Decides what happens between the start of a cluster and its verdict.
 pub trait ClusterDriver {
@@ -60,7 +61,12 @@ impl ClusterDriver for PlanDriver<'_> {
                 wanted.clone_from(&stop.anomalies);
                 stop_early(&mut config, stop.clone(), self.events.clone());
             } else {
-                tokio::spawn(show_findings_so_far(config.clone()));
+                let (events, dir) = (self.events.clone(), config.dir.clone());
+                tokio::spawn(show_findings_so_far(config.clone(), move |run| {
+                    if let Ok(run) = masked(run) {
+                        events.send(Event::ViolationsCertain(&run.judged(&dir)));
+                    }
+                }));
             }
             stop_waiting_when_certain(&mut config, wanted);
             tokio::spawn(deadline::obey(config.dir.path().to_owned(), Arc::clone(&config.progress)));

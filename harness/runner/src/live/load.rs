@@ -19,6 +19,8 @@ const LAST_RETRIES: Duration = Duration::from_secs(5);
 /// The races of the load are steered for this time or so many latencies, but for no longer than the load lasts.
 const STEERING: Duration = Duration::from_secs(10);
 const STEERING_LATENCIES: u32 = 200;
+/// The interval at which an undisturbed load is asked what it does, and told to end.
+const ACTIVITY_PAUSE: Duration = Duration::from_millis(50);
 
 /// A client that stays connected after the load, with the operations that it sends after the healing.
 pub(super) type Staying = (Connection, Vec<Op>);
@@ -192,14 +194,30 @@ impl LiveCluster {
         self.load.opened.get_or_try_init(opening).await.copied()
     }
 
-    /// Runs a generator as fast as possible, until it is exhausted.
+    /// Runs a generator as fast as possible, until it is exhausted, or the load ends early.
     pub(super) async fn run_undisturbed(&self, generator: Box<dyn Generator>) -> Result<(), RunError> {
+        let progress = &self.config.progress;
+        let (stop, stopped) = watch::channel(*self.config.interrupt.borrow());
+        let watch = async {
+            loop {
+                *mutex::lock(&progress.activity) = self.config.workload.activity();
+                // The final reads also follow a violation.
+                let ends_load =
+                    progress.violation().borrow().is_some() && progress.phase() < Some(Phase::Heal);
+                stop.send_replace(ends_load || self.is_interrupted());
+                tokio::time::sleep(ACTIVITY_PAUSE).await;
+            }
+        };
         let Plan { seed, concurrency, .. } = self.config.plan;
         let source = Arc::new(Source::new(generator, None, seed));
         let workers = concurrency.max(self.clients.serving.len());
         let _demand = self.clients.bursts.demand();
         self.clients.allow_slowness(true);
-        let outcome = self.clients.load(&source, workers, &self.config.interrupt).await;
+        let outcome = tokio::select! {
+            outcome = self.clients.load(&source, workers, &stopped) => outcome,
+            never = watch => never,
+        };
+        *mutex::lock(&progress.activity) = None;
         self.clients.allow_slowness(false);
         self.clients.parked().clear();
         outcome

@@ -55,7 +55,11 @@ impl RequestFile {
         let source = Source::parse(text, &files)?;
         let environment = Environment::new(folder, process, source.environment.as_deref());
         let mut credentials = Credentials::default();
-        let mut file = RequestFile { settle_ms: source.settle_ms, ..RequestFile::default() };
+        let mut file = RequestFile {
+            settle_ms: source.settle_ms,
+            known: source.known.clone(),
+            ..RequestFile::default()
+        };
         for block in &source.blocks {
             let variables =
                 Variables { source: &source, environment: &environment, files: &files, line: block.line };

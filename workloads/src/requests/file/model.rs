@@ -80,6 +80,9 @@ pub(in crate::requests) struct RequestFile {
     pub(in crate::requests) requests: Vec<Request>,
     /// How late the effects of a write may come.
     pub(in crate::requests) settle_ms: u64,
+    /// The violations that it accepts, as `--known` names them.
+    #[serde(default)]
+    pub(in crate::requests) known: Vec<String>,
     /// What of the file is skipped.
     #[serde(default)]
     pub(in crate::requests) notes: Vec<String>,

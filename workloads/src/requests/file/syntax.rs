@@ -14,7 +14,7 @@ use super::{curl, handlers};
 
 const REQUESTS_MAX: usize = 500;
 const SETTLE_MS_MAX: u64 = 60_000;
-const DIRECTIVES: [&str; 13] = [
+const DIRECTIVES: [&str; 14] = [
     "name",
     "once",
     "setup",
@@ -26,6 +26,7 @@ const DIRECTIVES: [&str; 13] = [
     "never",
     "header",
     "settle",
+    "known",
     "disabled",
     "environment",
 ];
@@ -104,6 +105,7 @@ pub(super) struct Source {
     /// The lines of the scripts that do more than Ordeal understands.
     pub(super) skipped_scripts: Vec<usize>,
     pub(super) settle_ms: u64,
+    pub(super) known: Vec<String>,
     pub(super) environment: Option<String>,
     /// What applies to all requests.
     headers: Vec<(String, String)>,
@@ -228,6 +230,7 @@ impl Source {
         let value = value.trim_start_matches(|c: char| c.is_whitespace() || c == '=');
         match name {
             "header" => self.headers.push(header(value)?),
+            "known" => self.known.push(value.trim().trim_matches('\'').to_owned()),
             "environment" => self.environment = Some(value.to_owned()),
             "settle" => {
                 let ms =

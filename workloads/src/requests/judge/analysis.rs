@@ -14,6 +14,7 @@ use super::case::{Case, Fit, SECOND_NS, Write, is_judged};
 use super::evidence::{MissingEvidence, Need, Proof};
 use super::excuses::Excused;
 use super::repeats;
+use super::rules::anomaly_name;
 use super::spec::{REPLAYS_OF_DISTURBED, Sample, Specification};
 use super::suspect::{Flaw, Suspect, Symptom};
 use super::tries::{Retried, Tries};
@@ -42,12 +43,12 @@ pub(in crate::requests) struct Analysis<'t> {
     pub(super) explained: Vec<Case<'t>>,
     pub(super) suspects: Vec<Suspect<'t>>,
     pub(super) unread: Vec<&'t Trial>,
-    /// The number of keys with an order that was not replayed.
-    pub(super) unreplayed: usize,
+    /// The keys with an order that was not replayed.
+    pub(super) unreplayed: Vec<&'t Trial>,
     pub(super) breakdown: Option<Breakdown<'t>>,
     retried: Vec<Retried>,
-    pub(super) trials: &'t Trials,
-    pub(super) terms: &'t Terms,
+    pub(in crate::requests) trials: &'t Trials,
+    pub(in crate::requests) terms: &'t Terms,
 }
 
 /// What the suspects of the load have turned out to be.
@@ -65,7 +66,7 @@ impl<'t> Analysis<'t> {
             explained: Vec::new(),
             suspects: Vec::new(),
             unread: Vec::new(),
-            unreplayed: 0,
+            unreplayed: Vec::new(),
             breakdown: Breakdown::find(spec, trials),
             retried: Vec::new(),
             trials,
@@ -77,7 +78,9 @@ impl<'t> Analysis<'t> {
         for trial in trials.all.iter().filter(|it| is_judged(spec, it)) {
             let is_exposed = terms.has_faults && trial.purpose == Purpose::Load;
             let Some(case) = Case::of(spec, trial, is_exposed) else {
-                analysis.unread.push(trial);
+                if trial.purpose != Purpose::Known {
+                    analysis.unread.push(trial);
+                }
                 continue;
             };
             let symptom = if case.fit.is_wrong() || case.ambiguity(spec).is_some() {
@@ -92,7 +95,8 @@ impl<'t> Analysis<'t> {
             let missing = analysis.missing_order(&case, symptom.is_some());
             match (symptom, &missing) {
                 (None, _) => analysis.explained.push(case),
-                (Some(_), Some(_)) => analysis.unreplayed += 1,
+                (Some(_), Some(_)) if trial.purpose == Purpose::Known => {}
+                (Some(_), Some(_)) => analysis.unreplayed.push(trial),
                 (Some(symptom), None) => {
                     analysis.suspects.push(Suspect::of(spec, case, symptom, repair_time));
                 }
@@ -142,9 +146,14 @@ impl<'t> Analysis<'t> {
         of_load
             .iter()
             .for_each(|&at| *frequency.entry(self.suspects[at].case.trial.scenario()).or_insert(0) += 1);
+        // A witness whose race has recurred keeps its place when later keys show the same.
+        let race_of = |it: &Suspect<'t>| (it.kind(), it.case.trial.scenario(), it.case.trial.hold());
+        let tried = self.suspects.iter().filter(|it| it.case.trial.purpose == Purpose::Again);
+        let recurred = BTreeSet::from_iter(tried.map(race_of));
         of_load.sort_by_cached_key(|&at| {
             let suspect = &self.suspects[at];
             (
+                !recurred.contains(&race_of(suspect)),
                 suspect.is_weak,
                 !suspect.case.trial.was_held() && suspect.case.trial.interruption().is_none(),
                 !suspect.case.trial.schedule.as_ref().is_some_and(Schedule::has_outdated_read),
@@ -216,16 +225,14 @@ impl<'t> Analysis<'t> {
         suspect.case.orders().into_iter().filter_map(lack).collect()
     }
 
-    pub(in crate::requests) fn has_confirmed_race(&self) -> bool {
-        self.retried.iter().any(|it| it.proof.is_some())
+    /// Whether a race is confirmed, and `--known` cannot accept it.
+    pub(in crate::requests) fn has_failed(&self) -> bool {
+        self.terms.accepted.is_empty() && self.retried.iter().any(|it| it.proof.is_some())
     }
 
-    /// Whether further races could still lead to a pass.
-    pub(in crate::requests) fn may_pass(&self) -> bool {
-        !self.has_confirmed_race()
-            && self.breakdown.is_none()
-            && self.spec.unstable.is_empty()
-            && self.spec.disturbance.is_none()
+    /// Whether the service is a specification of itself, so that further races can be judged.
+    pub(in crate::requests) fn is_sound(&self) -> bool {
+        self.breakdown.is_none() && self.spec.unstable.is_empty() && self.spec.disturbance.is_none()
     }
 
     pub(super) fn cases_of_load(&self) -> impl Iterator<Item = &Case<'t>> {
@@ -324,9 +331,11 @@ impl<'t> Analysis<'t> {
         {
             let all =
                 Vec::from_iter(rest.iter().copied().filter(|it| it.flaw_with_fault == flaw && !it.is_weak));
-            let proved =
-                Vec::from_iter(all.iter().filter(|it| it.is_pursued(self.spec) && self.is_vetted(it)));
-            if proved.len() >= KEYS_MIN
+            // What is known to happen needs no confirmation.
+            let is_known = self.terms.accepted.iter().any(|it| it == anomaly_name(flaw));
+            let is_proved = |it: &&&Suspect<'t>| is_known || (it.is_pursued(self.spec) && self.is_vetted(it));
+            let proved = Vec::from_iter(all.iter().filter(is_proved));
+            if proved.len() >= if is_known { 1 } else { KEYS_MIN }
                 && self.spec.unstable.is_empty()
                 && !self.spec.needs_quiet
                 && all.iter().all(|it| is_disturbed(it))

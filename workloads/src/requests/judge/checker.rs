@@ -6,8 +6,8 @@ use std::sync::Arc;
 use ordeal_core::rules::Excuse;
 use ordeal_core::text::count;
 use ordeal_core::{
-    Anomaly, Checker, EarlyAnomaly, Event, FaultWindow, Finding, Intake, Key, Message, Operation, Remark,
-    RunEvent, Schedule, Timeline, Verdict, schedules_in_words,
+    Anomaly, Checker, Event, FaultWindow, Finding, Intake, Key, Message, Operation, Remark, RunEvent,
+    Timeline, Verdict, schedules_in_words,
 };
 use serde::Deserialize;
 use serde_json::Value;
@@ -28,7 +28,7 @@ use super::schedules::Schedules;
 use super::script::{Address, Script};
 use super::spec::Specification;
 use super::suspect::{Flaw, Suspect, Symptom};
-use super::{commits, words};
+use super::{commits, known, words};
 use crate::http::local_host;
 use crate::requests::answer::Received;
 use crate::requests::file::{Kind, RequestFile};
@@ -69,11 +69,6 @@ impl Intake for Observed<'_> {
 
     fn mark(&mut self, event: &Event) {
         self.events.push(event.clone());
-    }
-
-    /// Nothing is a violation before the replays.
-    fn catch_up(&mut self, _running: &[Operation<'_>]) -> Option<Vec<EarlyAnomaly>> {
-        Some(Vec::new())
     }
 
     fn finish(self: Box<Self>) -> Finding {
@@ -131,9 +126,11 @@ impl<'t> Report<'_, 't> {
         anomalies.extend(self.limits.iter().filter_map(|tally| self.passed_limit(tally)));
         anomalies.extend(self.broken_request());
         // A run that has found a bug does not go on until each pair has raced enough.
-        let doubt = doubt.filter(|it| anomalies.is_empty() || !matches!(it, Doubt::FewRaces(_)));
+        let has_failed = !anomalies.is_empty() && self.analysis.terms.accepted.is_empty();
+        let doubt = doubt.filter(|it| !has_failed || !matches!(it, Doubt::FewRaces(_)));
         let doubt = doubt.map(|doubt| doubt.describe(self.analysis));
         let mut notes = self.notes();
+        notes.extend(known::notes(self.analysis));
         let finding = if !anomalies.is_empty() {
             let keys = count(anomalies.iter().filter_map(|it| it.total).sum::<u64>() as usize, "key");
             notes.extend(doubt.clone());
@@ -329,12 +326,9 @@ impl<'t> Report<'_, 't> {
     /// How many schedules were tried, if any.
     fn steered(&self) -> Option<String> {
         let Analysis { spec, trials, .. } = self.analysis;
-        let (tried @ 1.., all) = Schedules::of(spec, trials).count() else { return None };
-        Some(schedules_in_words(
-            tried,
-            all,
-            trials.all.iter().flat_map(|it| &it.schedule).any(Schedule::has_unread_calls),
-        ))
+        let schedules = Schedules::of(spec, trials, Purpose::Load);
+        let (tried @ 1.., all) = schedules.count() else { return None };
+        Some(schedules_in_words(tried, all, schedules.has_unread_calls))
     }
 
     /// The requests of races without a hold that have ended before the first fault.
@@ -399,6 +393,7 @@ impl<'t> Report<'_, 't> {
         if self.analysis.terms.is_again() {
             left_out.push("the other pairs (`--again` only races those that were broken)".to_owned());
         }
+        left_out.extend(pairs.unfinished());
         if let Some(known) = pairs.named(Outcome::Known) {
             left_out.push(format!("races of {known} (accepted by `--known`)"));
         }
@@ -408,7 +403,7 @@ impl<'t> Report<'_, 't> {
             left_out.extend(self.spared("kill", "a kill"));
             left_out.extend(self.spared(LOSE_RESPONSE, "a lost response"));
         }
-        Finding { table: pairs.table(), ..finding }
+        Finding { table: pairs.table(), pairs: pairs.results(), ..finding }
             .with_remarks(Remark::Note, notes)
             .with_remarks(Remark::LeftOut, left_out)
     }

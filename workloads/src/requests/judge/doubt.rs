@@ -82,7 +82,7 @@ impl<'a, 't> Doubt<'a, 't> {
         if let Some(trial) = unread.first() {
             return Some(Doubt::Unread(trial));
         }
-        if *unreplayed > 0 {
+        if !unreplayed.is_empty() {
             return Some(Doubt::Unreplayed);
         }
         let [controls, replays]: [Share; 2] = [Purpose::Control, Purpose::Replay]
@@ -142,7 +142,7 @@ impl<'a, 't> Doubt<'a, 't> {
             }
             Doubt::Unreplayed => format!(
                 "the replays for {} have failed, or the time for them ran out; see the service's log, or use a shorter `--for`",
-                count(*unreplayed, "key")
+                count(unreplayed.len(), "key")
             ),
             Doubt::Disturbed((read, path)) => format!(
                 "in `{}`, {path} varies after the same requests, but only while other keys are busy. Requests on different \
@@ -203,6 +203,8 @@ fn describe_unconfirmed<'t>(analysis: &Analysis<'t>, suspect: &Suspect<'t>, keys
             }
         };
         &format!("{way_to_accept}, and otherwise add `# @strict`")
+    } else if analysis.lacks.iter().any(|lack| lack.sequence.pair() == case.pair()) {
+        "The run ended before it had enough tries and replays for that; let it finish"
     } else if may_need_fault && !case.trial.writes.iter().all(Exchange::is_decided) {
         "A write was interrupted, and may be half applied; to see that again, give `--faults kill --for 2m`"
     } else if may_need_fault && *is_late {

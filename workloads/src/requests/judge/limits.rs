@@ -14,9 +14,10 @@ pub(super) struct Tally<'t> {
     pub(super) passed: Vec<(&'t Trial, &'t Exchange)>,
 }
 
-/// The successful answers to a read. A proof may have read another object than that of its key.
+/// The successful answers to a read. A proof may have read another object than that of its key, and a known race
+/// is accepted with its results.
 fn answers(trials: &Trials, read: usize) -> impl Iterator<Item = (&Trial, &Exchange)> {
-    let keys = trials.all.iter().filter(|it| it.purpose != Purpose::Proof);
+    let keys = trials.all.iter().filter(|it| !matches!(it.purpose, Purpose::Proof | Purpose::Known));
     let all = keys.flat_map(|trial| trial.exchanges().chain(&trial.late).map(move |it| (trial, it)));
     all.filter(move |(_, it)| it.step.request == read && matches!(it.status(), Some(200..300)))
 }

@@ -10,6 +10,7 @@ pub(super) mod commits;
 mod doubt;
 pub(super) mod evidence;
 mod excuses;
+mod known;
 pub(super) mod limits;
 mod masked;
 pub(super) mod masks;
@@ -29,5 +30,5 @@ mod tries;
 pub(super) mod words;
 
 pub(super) use self::rules::FAILED_REQUEST;
-pub use self::rules::NAME;
 pub(crate) use self::rules::RULES;
+pub use self::rules::{NAME, PASSED_LIMIT};

@@ -1,8 +1,9 @@
 //! How each pair of requests has fared: whether it has raced enough, and its row in the report.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_core::Share;
+use ordeal_core::text::count;
+use ordeal_core::{PairResult, Share};
 use serde_json::{Value, json};
 
 use super::analysis::Analysis;
@@ -18,7 +19,11 @@ pub(super) enum Outcome {
     /// The states fit an order, but the answers do not.
     OddAnswers,
     Unconfirmed,
+    /// The run has ended before a wrong key had its tries.
+    Untried,
     Broken,
+    /// The run has ended before all its keys were read and replayed.
+    Unjudged,
     FewRaces,
     /// No state was found in which each of the two has an effect.
     NoState,
@@ -31,6 +36,22 @@ struct Row {
     held: usize,
     wrong_keys: usize,
     outcome: Outcome,
+}
+
+impl Outcome {
+    fn in_words(self) -> &'static str {
+        match self {
+            Outcome::Held => "held",
+            Outcome::OddAnswers => "only the answers fit no order",
+            Outcome::Unconfirmed => "did not recur without faults",
+            Outcome::Untried => "not confirmed in time",
+            Outcome::Broken => "broken",
+            Outcome::Unjudged => "not judged",
+            Outcome::FewRaces => "too few races",
+            Outcome::NoState => "no state in which both have an effect",
+            Outcome::Known => "accepted by `--known`",
+        }
+    }
 }
 
 pub(super) struct Pairs(Vec<Row>);
@@ -72,24 +93,29 @@ impl Pairs {
     pub(super) fn of(analysis: &Analysis<'_>, broken: &[[usize; 2]], unconfirmed: &[[usize; 2]]) -> Self {
         let file = analysis.spec.file;
         let races = races(analysis);
-        let mut by_pair: BTreeMap<[usize; 2], Vec<Fit>> = BTreeMap::new();
+        let mut by_pair: BTreeMap<[usize; 2], Vec<&Case<'_>>> = BTreeMap::new();
         for case in analysis.cases_of_load().filter(|case| case.trial.writes.len() > 1) {
-            by_pair.entry(case.pair()).or_default().push(case.fit);
+            by_pair.entry(case.pair()).or_default().push(case);
         }
+        let unjudged = analysis.unread.iter().chain(&analysis.unreplayed).filter(|it| it.writes.len() > 1);
+        let unjudged = BTreeSet::from_iter(unjudged.map(|it| it.scenario().pair()));
         let row = |pair: [usize; 2]| {
-            let fits = by_pair.get(&pair).map_or(&[][..], Vec::as_slice);
+            let cases = by_pair.get(&pair).map_or(&[][..], Vec::as_slice);
             let needed = analysis.terms.needed(pair).unwrap_or_default();
-            let held = analysis.cases_of_load().filter(|it| it.trial.was_held() && it.pair() == pair).count();
+            let held = cases.iter().filter(|it| it.trial.was_held()).count();
+            let is_open = || analysis.lacks.iter().any(|lack| lack.sequence.pair() == pair);
             let outcome = match races.get(&pair) {
                 _ if analysis.terms.known.contains(&pair) => Outcome::Known,
                 _ if broken.contains(&pair) => Outcome::Broken,
+                _ if unconfirmed.contains(&pair) && is_open() => Outcome::Untried,
                 _ if unconfirmed.contains(&pair) => Outcome::Unconfirmed,
+                _ if unjudged.contains(&pair) => Outcome::Unjudged,
                 None if !analysis.terms.is_again() => Outcome::NoState,
                 timed if timed < Some(&needed.timed) || held < needed.steered => Outcome::FewRaces,
-                _ if fits.contains(&Fit::AnswerOnly) => Outcome::OddAnswers,
+                _ if cases.iter().any(|it| it.fit == Fit::AnswerOnly) => Outcome::OddAnswers,
                 _ => Outcome::Held,
             };
-            let wrong_keys = fits.iter().filter(|fit| fit.is_wrong()).count();
+            let wrong_keys = cases.iter().filter(|it| it.fit.is_wrong()).count();
             Row {
                 name: words::pair(file, pair),
                 races: races.get(&pair).copied().unwrap_or(0),
@@ -112,6 +138,30 @@ impl Pairs {
     /// The first few with this outcome; `None` if there are none.
     pub(super) fn named(&self, outcome: Outcome) -> Option<String> {
         words::first_few(self.0.iter().filter(|row| row.outcome == outcome).map(|row| row.name.clone()))
+    }
+
+    /// What the run had no time for, with the reason in parentheses.
+    pub(super) fn unfinished(&self) -> Vec<String> {
+        let untried = self.0.iter().filter(|row| row.outcome == Outcome::Untried);
+        let tries = |row: &Row| {
+            format!(
+                "further tries of {} ({}, not confirmed in time)",
+                row.name,
+                count(row.wrong_keys, "wrong key")
+            )
+        };
+        let unjudged =
+            self.named(Outcome::Unjudged).map(|names| format!("some races of {names} (not judged)"));
+        untried.map(tries).chain(unjudged).collect()
+    }
+
+    pub(super) fn results(&self) -> Vec<PairResult> {
+        let result = |row: &Row| PairResult {
+            name: row.name.clone(),
+            has_held: matches!(row.outcome, Outcome::Held | Outcome::OddAnswers),
+            summary: format!("{}: {}", count(row.races, "race"), row.outcome.in_words()),
+        };
+        self.0.iter().map(result).collect()
     }
 
     pub(super) fn all_races(&self) -> usize {
@@ -141,16 +191,7 @@ impl Pairs {
 
     pub(super) fn table(&self) -> Vec<Vec<Value>> {
         let cells = |row: &Row| {
-            let result = match row.outcome {
-                Outcome::Held => "held",
-                Outcome::OddAnswers => "only the answers fit no order",
-                Outcome::Unconfirmed => "did not recur without faults",
-                Outcome::Broken => "broken",
-                Outcome::FewRaces => "too few races",
-                Outcome::NoState => "no state in which both have an effect",
-                Outcome::Known => "accepted by `--known`",
-            };
-            vec![json!(row.name), json!(row.races), json!(row.wrong_keys), json!(result)]
+            vec![json!(row.name), json!(row.races), json!(row.wrong_keys), json!(row.outcome.in_words())]
         };
         let headings = ["pair of requests", "races", "wrong keys", "result"].map(Value::from).to_vec();
         [headings].into_iter().chain(self.0.iter().map(cells)).collect()

@@ -14,14 +14,18 @@ pub(in crate::requests) struct Schedules<'t> {
     calls: BTreeMap<(Vec<RequestStep>, RequestStep), Vec<CallEffect>>,
     /// Each that was played, with whether its request was held.
     played: BTreeMap<(Sequence, Hold), bool>,
+    /// Whether some calls are only known by their turns.
+    pub(super) has_unread_calls: bool,
 }
 
 impl<'t> Schedules<'t> {
-    pub(in crate::requests) fn of(spec: &'t Specification<'t>, trials: &Trials) -> Self {
-        let mut schedules = Schedules { spec, calls: BTreeMap::new(), played: BTreeMap::new() };
-        for trial in trials.of_purpose(Purpose::Load) {
+    pub(in crate::requests) fn of(spec: &'t Specification<'t>, trials: &Trials, purpose: Purpose) -> Self {
+        let mut schedules =
+            Schedules { spec, calls: BTreeMap::new(), played: BTreeMap::new(), has_unread_calls: false };
+        for trial in trials.of_purpose(purpose) {
             let (Some(schedule), Some(hold)) = (&trial.schedule, trial.hold()) else { continue };
             let race = without_later_writes(&trial.scenario());
+            schedules.has_unread_calls |= schedule.has_unread_calls();
             let own = schedule.effects_of_first();
             let known = schedules.calls.entry((race.lead.clone(), hold.first)).or_default();
             if own.len() > known.len() {
@@ -46,7 +50,17 @@ impl<'t> Schedules<'t> {
             HoldRank::Commit => true,
             HoldRank::Other => !has_read,
         };
-        holds_of(calls).filter(is_wanted).map(|(rank, call)| (rank, Hold { first, call })).collect()
+        // Any turn may be a change, so that hold comes before all calls, and only serves to show them.
+        let has_served = self.has_unread_calls && calls.first().is_some_and(|it| it.writes());
+        let ranked = |(rank, call)| match rank {
+            HoldRank::FirstChange if has_served => (HoldRank::Other, call),
+            _ => (rank, call),
+        };
+        holds_of(calls)
+            .map(ranked)
+            .filter(is_wanted)
+            .map(|(rank, call)| (rank, Hold { first, call }))
+            .collect()
     }
 
     pub(in crate::requests) fn is_tried(&self, race: &Sequence, hold: Hold) -> bool {

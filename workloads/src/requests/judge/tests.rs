@@ -209,7 +209,7 @@ fn a_request_that_a_fault_has_broken_is_no_race() {
         let spec = Specification::of(&counter.file, &counter.trials);
         let analysis = Analysis::of(&spec, &counter.trials, &terms);
         assert!(counter.trials.of_purpose(Purpose::Again).any(|it| it.failure.is_some()));
-        assert!(!analysis.has_confirmed_race());
+        assert!(!analysis.has_failed());
         assert_eq!(
             analysis.breakdown.map(|it| it.lack(terms.patience).is_none()),
             (!recovers).then_some(true)
@@ -243,7 +243,7 @@ fn an_error_with_the_status_200_during_a_fault_is_no_violation() {
     let spec = Specification::of(&counter.file, &counter.trials);
     let analysis = Analysis::of(&spec, &counter.trials, &terms);
     let conclusion = analysis.conclude(&[(0, u64::MAX)]);
-    assert!(conclusion.unconfirmed.is_empty() && analysis.unreplayed == 0);
+    assert!(conclusion.unconfirmed.is_empty() && analysis.unreplayed.is_empty());
     assert!(conclusion.excused.keys().eq([&Excused::ErrorInFault]));
     assert_eq!(analysis.conclude(&[]).unconfirmed.len(), 1);
 }

@@ -67,8 +67,11 @@ impl Client for RequestClient {
             let effect = if request.kind == Kind::Read { Effect::Read } else { Effect::Mutation };
             let input = Invocation::deserialize(&op.value).unwrap_or_default();
             let _until_learnt = Hold::begin();
-            lock(&session.times).insert((key.clone(), input.n), Instant::now());
-            let answer = match self.send_logged_in(request, &key, &input).await {
+            let sent = Instant::now();
+            lock(&session.times).insert((key.clone(), input.n), (sent, None));
+            let answer = self.send_logged_in(request, &key, &input).await;
+            lock(&session.times).insert((key.clone(), input.n), (sent, Some(sent.elapsed())));
+            let answer = match answer {
                 Ok(answer) => answer,
                 Err(failure) => return failure.outcome(effect),
             };

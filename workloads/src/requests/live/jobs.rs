@@ -19,7 +19,7 @@ use crate::requests::exact;
 use crate::requests::file::Kind;
 use crate::requests::judge::evidence::Placement;
 use crate::requests::judge::rest;
-use crate::requests::trial::{Invocation, Purpose, RequestStep, Role, Sequence, Trials};
+use crate::requests::trial::{Exchange, Invocation, Purpose, RequestStep, Role, Sequence, Trial, Trials};
 
 /// How long some keys rest between two writes. That is enough for most servers to restart.
 const REST: Duration = Duration::from_secs(5);
@@ -207,9 +207,11 @@ impl Jobs {
     }
 
     fn has_lost_service(&self) -> bool {
-        self.is_running_service
-            && self.session.reads.get().is_some()
-            && lock(&self.trials).is_silent_for_long()
+        let trials = lock(&self.trials);
+        // Until then, it may still be starting.
+        let has_answered =
+            || trials.of_purpose(Purpose::Replay).flat_map(Trial::exchanges).any(Exchange::is_decided);
+        self.is_running_service && trials.is_silent_for_long() && has_answered()
     }
 
     /// Begins the next race of the batch at this place. Returns false if there is none.
@@ -365,7 +367,7 @@ impl Generator for Jobs {
         let Some(input) = self.open.remove(&process) else { return };
         let began =
             end.key.as_ref().and_then(|key| lock(&self.session.times).remove(&(key.to_string(), input.n)));
-        let time = began.map(|began| began.elapsed()).unwrap_or_default();
+        let time = began.map(|(began, time)| time.unwrap_or_else(|| began.elapsed())).unwrap_or_default();
         let file = &self.session.file;
         let answer = Received::of(end);
         let status = answer.status;

@@ -1,16 +1,18 @@
 //! What a run sends after the healing: the reads of all keys, and the evidence that the analysis lacks.
 //!
-//! Before the load, it steers the races. If faults follow, it also times them, sends the same evidence for both,
-//! and gives each write the faults at its commits.
+//! Before the load, it races each pair in rounds, and sends the same evidence after each. If faults follow, it then gives
+//! each write the faults at its commits.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use ordeal_os::mutex::lock;
+
 use super::commits;
 use super::jobs::{Action, Batch, BatchSource, Job, reads};
-use super::replays::{Preparation, RETRY_PAUSE, Replays, SPARE_ATTEMPTS, with_controls};
-use super::steering::Steering;
+use super::racing::Racing;
+use super::replays::{Preparation, RETRY_PAUSE, Replays, SPARE_ATTEMPTS};
 use super::timing::Aim;
 use crate::requests::file::Kind;
 use crate::requests::judge::analysis::Analysis;
@@ -25,7 +27,7 @@ use crate::requests::trial::{Exchange, Purpose, Role, Sequence, Trial, Trials};
 /// Judging ends after this time plus a multiple of the run's time so far.
 const JUDGING_TIME: Duration = Duration::from_secs(60);
 const JUDGING_FACTOR: u32 = 4;
-/// The races before faults may take this much longer. The time for judging them begins when they have ended.
+/// A batch of races before the load may take this long.
 const RACING_TIME: Duration = Duration::from_secs(240);
 /// After faults, so many replays in a row must succeed at each node, because a pool may still have stale connections.
 const CALM_REPLAYS: usize = 3;
@@ -33,18 +35,12 @@ const CALM_REPLAYS: usize = 3;
 const TRY_BATCHES_MAX: usize = 32;
 /// The pauses before keys are read again, while workers are still changing them.
 const REST_PAUSES_MS: [u64; 5] = [1_100, 2_000, 4_000, 8_000, 16_000];
-/// Pairs that lack races get so many further batches.
-const TOP_UPS_MAX: usize = 8;
 
 /// The steps before the faults, and those after the healing, in their order.
 #[derive(Clone, Copy)]
 enum Stage {
-    /// Holds requests at their calls to the store, before the load.
-    Steering,
-    /// Races each pair, before the faults.
+    /// Races each pair, before the load. It goes on to the evidence whenever the number of keys has doubled.
     Races,
-    /// Goes on to the evidence for those races.
-    Raced,
     /// Waits until the service works again.
     Recovery,
     /// Sends the writes again that have a request id and an unknown outcome.
@@ -60,10 +56,22 @@ enum Stage {
     Done,
 }
 
+impl Stage {
+    fn in_words(self) -> &'static str {
+        match self {
+            Stage::Races => "racing",
+            Stage::Recovery => "waiting for the service",
+            Stage::Repeats | Stage::Reads | Stage::Evidence | Stage::Done => "reading the keys",
+            Stage::Tours => "replaying",
+            Stage::Commits => "faults at commits",
+        }
+    }
+}
+
 pub(super) struct Judging {
     replays: Replays,
     stage: Stage,
-    steering: Steering,
+    racing: Racing,
     terms: Terms,
     deadline: Instant,
     has_probed: bool,
@@ -73,32 +81,20 @@ pub(super) struct Judging {
     restless: (BTreeSet<String>, usize),
     /// How often each lack was attended to.
     served: BTreeMap<(u8, Sequence), usize>,
-    /// How many more keys, in how many more batches, pairs with too few races may get.
-    spare_keys: usize,
-    top_ups: usize,
+    /// How many keys had raced when the evidence was last sent; `None` unless further rounds follow.
+    judged_keys: Option<usize>,
 }
 
 impl BatchSource for Judging {
     fn next(&mut self, trials: &Trials) -> Result<Option<Batch>, String> {
         let preparation = Arc::clone(&self.replays.preparation);
-        let Some(Preparation { scenarios, tours, probe }) = preparation.get() else { return Ok(None) };
+        let Some(Preparation { scenarios, known, tours, probe }) = preparation.get() else { return Ok(None) };
         let file = Arc::clone(&self.replays.session.file);
         let spec = Specification::of(&file, trials);
+        let terms = self.terms.clone();
+        *lock(&self.replays.session.activity) = self.stage.in_words().to_owned();
         let batch = match self.stage {
-            Stage::Steering => self.steering.next(&spec, trials, scenarios, &self.terms).or_else(|| {
-                self.stage = Stage::Races;
-                self.deadline += self.steering.begun.elapsed();
-                self.terms.has_faults.then(|| Batch::AtOnce(Vec::new()))
-            }),
-            Stage::Races => {
-                self.stage = Stage::Raced;
-                self.top_up(&Analysis::of(&spec, trials, &self.terms.clone()), scenarios)
-            }
-            Stage::Raced => {
-                self.stage = Stage::Evidence;
-                self.deadline = deadline(trials);
-                Some(Batch::AtOnce(Vec::new()))
-            }
+            Stage::Races => Some(self.race(&Analysis::of(&spec, trials, &terms), scenarios)),
             Stage::Recovery => self.recover(trials, &spec, probe),
             Stage::Repeats => {
                 self.stage = Stage::Reads;
@@ -113,9 +109,8 @@ impl BatchSource for Judging {
                 Some(self.replays.batch(tours, &spec, Duration::ZERO))
             }
             Stage::Evidence => self.read(trials, &spec).or_else(|| {
-                let terms = self.terms.clone();
                 let analysis = Analysis::of(&spec, trials, &terms);
-                self.serve(&analysis).or_else(|| self.top_up(&analysis, scenarios))
+                self.serve(&analysis).or_else(|| self.race_again(&analysis, scenarios, known))
             }),
             Stage::Commits => {
                 self.stage = Stage::Done;
@@ -136,7 +131,7 @@ impl Judging {
         Judging {
             replays,
             stage: if terms.has_faults { Stage::Recovery } else { Stage::Repeats },
-            steering: Steering::new(spare_keys),
+            racing: Racing::new(spare_keys),
             terms,
             deadline: deadline(trials),
             has_probed: false,
@@ -144,15 +139,60 @@ impl Judging {
             read_attempts: BTreeMap::new(),
             restless: Default::default(),
             served: BTreeMap::new(),
-            spare_keys,
-            top_ups: TOP_UPS_MAX,
+            judged_keys: None,
         }
     }
 
     /// Races first, and leaves out the steps that look at what the load and its faults have left.
     pub(super) fn without_load(self) -> Self {
-        let stage = if self.terms.steers { Stage::Steering } else { Stage::Races };
-        Judging { stage, is_before_load: true, deadline: self.deadline + RACING_TIME, ..self }
+        Judging { stage: Stage::Races, is_before_load: true, judged_keys: Some(0), ..self }
+    }
+
+    /// The next races before the load, or an empty batch that leads to their evidence.
+    fn race(&mut self, analysis: &Analysis<'_>, scenarios: &[Sequence]) -> Batch {
+        let keys = analysis.trials.of_purpose(Purpose::Load).count();
+        self.show(analysis, "racing");
+        if self.judged_keys.is_some_and(|judged| keys > 2 * judged) {
+            self.judged_keys = Some(keys);
+        } else if let Some(batch) = self.racing.first(analysis, scenarios) {
+            self.deadline = Instant::now() + RACING_TIME;
+            return batch;
+        } else {
+            self.judged_keys = None;
+        }
+        self.stage = Stage::Evidence;
+        self.deadline = deadline(analysis.trials);
+        Batch::AtOnce(Vec::new())
+    }
+
+    /// The races that follow when the evidence for the earlier ones is complete.
+    fn race_again(
+        &mut self,
+        analysis: &Analysis<'_>,
+        scenarios: &[Sequence],
+        known: &[Sequence],
+    ) -> Option<Batch> {
+        self.show(analysis, "racing");
+        if self.judged_keys.is_some() {
+            self.stage = Stage::Races;
+            return Some(Batch::AtOnce(Vec::new()));
+        }
+        // Without faults, the load itself adds races.
+        if self.is_before_load && !self.terms.has_faults {
+            return None;
+        }
+        let known = if self.is_before_load { &[] } else { known };
+        self.racing.top_up(analysis, scenarios).or_else(|| self.racing.known(analysis, known))
+    }
+
+    fn show(&self, analysis: &Analysis<'_>, doing: &str) {
+        let races = pairs::races(analysis);
+        let is_done = |(pair, count): &(&[usize; 2], &usize)| {
+            self.terms.needed(**pair).is_some_and(|it| **count >= it.timed)
+        };
+        let done = races.iter().filter(is_done).count();
+        *lock(&self.replays.session.activity) =
+            format!("{doing}; {done} of {} pairs have raced enough", races.len());
     }
 
     /// When the evidence is complete, begins the faults at commits, or looks at what they have left.
@@ -220,22 +260,6 @@ impl Judging {
         Some(Batch::AtOnce(all.into_iter().map(|trial| self.read_everywhere(trial, pause)).collect()))
     }
 
-    /// Further races of the pairs that have too few for a pass, unless the run cannot pass anyway.
-    fn top_up(&mut self, analysis: &Analysis<'_>, scenarios: &[Sequence]) -> Option<Batch> {
-        self.top_ups = self.top_ups.checked_sub(1).filter(|_| analysis.may_pass())?;
-        let mut races = Vec::new();
-        for (pair, count) in pairs::races(analysis) {
-            let own =
-                scenarios.iter().filter(|it| it.pair() == pair && pairs::is_contested(analysis.spec, it));
-            let needed = self.terms.needed(pair).map_or(0, |it| it.timed);
-            let lacking = if count < needed { needed - count + SPARE_ATTEMPTS } else { 0 };
-            races.extend(BTreeSet::from_iter(own).iter().cycle().take(lacking).map(|it| (*it).clone()));
-        }
-        races.truncate(self.spare_keys);
-        self.spare_keys -= races.len();
-        (!races.is_empty()).then(|| Batch::Races(with_controls(races.into_iter(), Aim::Overlap)))
-    }
-
     fn read_everywhere(&self, trial: &Trial, pause: Duration) -> Job {
         let all = (0..self.replays.places).flat_map(|place| reads(&self.replays.session, place, Role::Late));
         Job::new(trial.key.clone(), trial.purpose, all).after(pause)
@@ -251,7 +275,7 @@ impl Judging {
         let mut lacks = Vec::from_iter(&analysis.lacks);
         lacks.retain(|lack| self.served.get(&id(lack)).is_none_or(|count| *count < batches_max(lack)));
         let is_slow = |lack: &&MissingEvidence<'_>| self.terms.has_faults && lack.need.is_slow();
-        if analysis.has_confirmed_race() || !lacks.iter().all(is_slow) {
+        if analysis.has_failed() || self.judged_keys.is_some() || !lacks.iter().all(is_slow) {
             lacks.retain(|lack| !is_slow(lack));
         }
         let rank = lacks.iter().map(|lack| lack.need.rank()).min()?;
@@ -263,6 +287,8 @@ impl Judging {
         for served in BTreeSet::from_iter(lacks.iter().map(|lack| id(lack))) {
             *self.served.entry(served).or_default() += 1;
         }
+        let is_trying = matches!(lacks[0].need, Need::Tries { .. });
+        self.show(analysis, if is_trying { "trying wrong races again" } else { "replaying" });
         let (mut jobs, mut tries) = (Vec::new(), Vec::new());
         let is_alone = lacks.iter().any(|lack| matches!(lack.need, Need::Tries { is_alone: true, .. }));
         for MissingEvidence { need, sequence } in lacks {

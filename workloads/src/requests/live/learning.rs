@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use ordeal_core::text::count;
 use ordeal_core::{ErrorKind, Rng};
+use ordeal_os::mutex::lock;
 
 use super::jobs::{Action, Batch, BatchSource, Job, reads};
 use super::proof::{self, Proof};
@@ -20,6 +22,7 @@ use crate::requests::trial::{Purpose, Role, Sequence, Trial, Trials};
 pub(super) struct Learning {
     replays: Replays,
     proof_attempts: usize,
+    setup_attempts: usize,
     has_measured_lag: bool,
     terms: Terms,
     rng: Rng,
@@ -27,7 +30,7 @@ pub(super) struct Learning {
 
 impl Learning {
     pub(super) fn new(replays: Replays, terms: Terms, rng: Rng) -> Self {
-        Learning { replays, proof_attempts: 0, has_measured_lag: false, terms, rng }
+        Learning { replays, proof_attempts: 0, setup_attempts: 0, has_measured_lag: false, terms, rng }
     }
 
     /// Once replays have got the status 202, sends them again and reads until their state rests. The tour then begins
@@ -126,6 +129,8 @@ impl Learning {
 
 impl BatchSource for Learning {
     fn next(&mut self, trials: &Trials) -> Result<Option<Batch>, String> {
+        *lock(&self.replays.session.activity) =
+            format!("learning what each write does, on {} so far", count(trials.all.len(), "key"));
         if self.replays.session.reads.get().is_none()
             && let Some(batch) = self.prove(trials)?
         {
@@ -138,13 +143,16 @@ impl BatchSource for Learning {
         }
         let setup = tour::sequence(&file, &[], &[]);
         if spec.samples(&setup).is_empty() {
-            let attempts = self.replays.attempts(&setup);
+            let attempts = self.setup_attempts;
+            self.setup_attempts += 1;
+            // The wait for a service that is starting must not use up the later replays.
+            self.replays.attempts.insert(setup.clone(), attempts % self.replays.places);
             self.give_up(trials.all.last().unwrap_or(&Trial::default()), attempts)?;
             let pause = if attempts > 0 { RETRY_PAUSE } else { Duration::ZERO };
             return Ok(Some(self.replays.batch([&setup], &spec, pause)));
         }
-        let wants = |it: &Sequence, count| {
-            spec.samples(it).len() < count && self.replays.attempts(it) < count + SPARE_ATTEMPTS - 1
+        let wants = |it: &Sequence, replays| {
+            spec.samples(it).len() < replays && self.replays.attempts(it) < replays + SPARE_ATTEMPTS - 1
         };
         let prefixes = match tour::prefixes(&spec, &wants) {
             Ok(prefixes) => prefixes,
@@ -182,14 +190,18 @@ impl BatchSource for Learning {
             ));
         };
         let reads = self.replays.session.reads();
-        setups.retain(|it| spec.is_race_of_setups(it) && !self.terms.known.contains(&it.pair()));
+        setups.retain(|it| spec.is_race_of_setups(it));
+        let is_known = |it: &Sequence| self.terms.known.contains(&it.pair());
+        let mut known = tour::scenarios(&spec, &prefixes, reads, &[], setups.clone(), &mut self.rng.clone());
+        known.retain(is_known);
+        setups.retain(|it| !is_known(it));
         let rests =
             if self.terms.has_faults { tour::with_rests(&file, &prefixes, reads) } else { Vec::new() };
         let others = [&setups[..], &setups, &rests].concat();
         let mut scenarios =
             tour::scenarios(&spec, &prefixes, reads, &self.terms.known, others, &mut self.rng);
         scenarios.retain(|it| self.terms.needed(it.pair()).is_some());
-        self.replays.preparation.get_or_init(|| Preparation { scenarios, tours, probe });
+        self.replays.preparation.get_or_init(|| Preparation { scenarios, known, tours, probe });
         Ok(None)
     }
 }

@@ -7,6 +7,7 @@ mod judging;
 mod learning;
 mod masking;
 mod proof;
+mod racing;
 mod replays;
 pub(super) mod rounds;
 pub(super) mod session;

@@ -8,7 +8,7 @@ use super::jobs::{Batch, Job, Races};
 use super::session::Session;
 use super::timing::Aim;
 use crate::requests::judge::spec::Specification;
-use crate::requests::trial::{Purpose, Sequence};
+use crate::requests::trial::{Purpose, Sequence, Trials};
 
 /// How many replays of one sequence may fail before it is given up.
 pub(super) const SPARE_ATTEMPTS: usize = 3;
@@ -19,6 +19,8 @@ const RACES_PER_CONTROL: usize = 3;
 
 pub(super) struct Preparation {
     pub(super) scenarios: Vec<Sequence>,
+    /// The races of the pairs that `--known` accepts.
+    pub(super) known: Vec<Sequence>,
     /// The sequences that were replayed before the load.
     pub(super) tours: Vec<Sequence>,
     /// One of them in which a write has an effect.
@@ -61,8 +63,15 @@ impl Replays {
 }
 
 /// These races as keys of the load, with controls of each among them.
-pub(super) fn with_controls(races: impl Iterator<Item = Sequence> + Send + 'static, aim: Aim) -> Races {
+pub(super) fn with_controls(
+    races: impl Iterator<Item = Sequence> + Send + 'static,
+    aim: Aim,
+    trials: &Trials,
+) -> Races {
     let mut counts = BTreeMap::new();
+    for earlier in trials.timed_races() {
+        *counts.entry(earlier.scenario()).or_insert(0) += 1;
+    }
     Box::new(races.flat_map(move |race| {
         let count = counts.entry(race.clone()).or_insert(0);
         *count += 1;

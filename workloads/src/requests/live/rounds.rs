@@ -39,8 +39,8 @@ impl Run {
         self.jobs(plan, Load { preparation, keys: keys_max(plan), has_controls: !terms.has_faults })
     }
 
-    /// Races each pair and judges it, so that the races do not depend on how the service fares under faults.
-    pub(in crate::requests) fn races_before_faults(&self, plan: &Plan, terms: Terms) -> Jobs {
+    /// Races each pair and judges it before the load. So a violation is known early, and no race depends on the faults.
+    pub(in crate::requests) fn first_races(&self, plan: &Plan, terms: Terms) -> Jobs {
         self.jobs(plan, self.judge(plan, terms).without_load())
     }
 
@@ -98,11 +98,14 @@ struct Load {
 }
 
 impl BatchSource for Load {
-    fn next(&mut self, _trials: &Trials) -> Result<Option<Batch>, String> {
+    fn next(&mut self, trials: &Trials) -> Result<Option<Batch>, String> {
         let Some(preparation) = self.preparation.get().filter(|_| self.keys > 0) else { return Ok(None) };
-        let races = preparation.scenarios.clone().into_iter().cycle().take(std::mem::take(&mut self.keys));
+        let keys = std::mem::take(&mut self.keys);
+        // The first races count, but only the load has the races with a repeat, and keys that are read late.
+        let keys = keys - trials.timed_races().count().min(keys / 2);
+        let races = preparation.scenarios.clone().into_iter().cycle().take(keys);
         if self.has_controls {
-            return Ok(Some(Batch::Races(with_controls(races, Aim::Nothing))));
+            return Ok(Some(Batch::Races(with_controls(races, Aim::Nothing, trials))));
         }
         Ok(Some(Batch::Races(Box::new(races.map(|race| (Purpose::Load, race, Aim::Nothing))))))
     }

@@ -21,6 +21,10 @@ use crate::requests::file::{Request, RequestFile};
 /// The origin of all URLs. The client knows the real one.
 const ORIGIN: &str = "http://localhost/";
 
+/// When a request was sent, and how long its answer has taken. The generator hears of that later, and would see overlaps
+/// that the history lacks.
+type Sent = (Instant, Option<Duration>);
+
 /// What all clients of a run share.
 pub(in crate::requests) struct Session {
     pub(in crate::requests) file: Arc<RequestFile>,
@@ -29,8 +33,10 @@ pub(in crate::requests) struct Session {
     /// The reads that show a key, once that is proved.
     pub(super) reads: OnceLock<Vec<usize>>,
     /// When each request in progress was sent, by its key and its `{{n}}`. A generator only learns of ends.
-    pub(super) times: Mutex<HashMap<(String, u32), Instant>>,
+    pub(super) times: Mutex<HashMap<(String, u32), Sent>>,
     pub(super) pace: Mutex<Pace>,
+    /// What the current batch is for, for the progress.
+    pub(in crate::requests) activity: Mutex<String>,
     /// How long the first login has taken.
     pub(super) login_time: OnceLock<Duration>,
     keys: Mutex<Rng>,
@@ -60,6 +66,7 @@ impl Session {
             own_key,
             times: Mutex::default(),
             pace: Mutex::default(),
+            activity: Mutex::default(),
             login_time: OnceLock::new(),
             keys: Mutex::new(keys),
             reads: OnceLock::new(),

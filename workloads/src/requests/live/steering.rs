@@ -2,7 +2,7 @@
 //! other calls while time remains.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use ordeal_core::HoldRank;
 
@@ -16,7 +16,7 @@ use crate::requests::judge::spec::Specification;
 use crate::requests::terms::Terms;
 use crate::requests::trial::{Hold, Purpose, RequestStep, Sequence, Trial, Trials};
 
-/// No likely schedule begins after the first of these times, and no other one after the second.
+/// No likely schedule begins when the races have taken the first of these times, and no other one after the second.
 const LIKELY_TIME: Duration = Duration::from_secs(120);
 const OTHERS_TIME: Duration = Duration::from_secs(15);
 /// The time is looked at after so many races.
@@ -25,15 +25,16 @@ const BATCH_MAX: usize = 8;
 const ATTEMPTS: usize = 2;
 
 pub(super) struct Steering {
-    pub(super) begun: Instant,
+    /// That of its keys.
+    purpose: Purpose,
     attempts: BTreeMap<(Sequence, Hold), usize>,
     /// How many more keys it may use.
     keys: usize,
 }
 
 impl Steering {
-    pub(super) fn new(keys: usize) -> Self {
-        Steering { begun: Instant::now(), attempts: BTreeMap::new(), keys }
+    pub(super) fn new(purpose: Purpose, keys: usize) -> Self {
+        Steering { purpose, attempts: BTreeMap::new(), keys }
     }
 
     /// `None` when all schedules are tried, or the time is up.
@@ -44,31 +45,33 @@ impl Steering {
         scenarios: &[Sequence],
         terms: &Terms,
     ) -> Option<Batch> {
-        let schedules = Schedules::of(spec, trials);
+        let purpose = self.purpose;
+        let schedules = Schedules::of(spec, trials, purpose);
         let mut open = Vec::new();
         for (race, first) in races(spec, scenarios) {
             let is_held = |it: &&Trial| it.was_held() && it.scenario().pair() == race.pair();
             let needed = terms.needed(race.pair()).map_or(0, |it| it.steered);
-            let lacks_tries = needed > 0 && trials.of_purpose(Purpose::Load).filter(is_held).count() < needed;
-            for (rank, hold) in schedules.holds(race, first) {
+            let lacks_tries = needed > 0 && trials.of_purpose(purpose).filter(is_held).count() < needed;
+            // The races take turns, each with its last call first.
+            for (turn, (rank, hold)) in schedules.holds(race, first).into_iter().rev().enumerate() {
                 let schedule = (race.clone(), hold);
                 let attempts = self.attempts.get(&schedule).copied().unwrap_or(0);
                 if !schedules.is_tried(race, hold) && attempts < ATTEMPTS {
-                    open.push((rank, schedule));
+                    open.push((rank, (attempts, turn), schedule));
                 } else if schedules.is_tried(race, hold) && lacks_tries && rank != HoldRank::Other {
                     // The likely holds take turns.
-                    open.push((HoldRank::Commit, schedule));
+                    open.push((HoldRank::Commit, (attempts, turn), schedule));
                 }
             }
         }
-        open.sort_by_cached_key(|(_, schedule)| self.attempts.get(schedule).copied());
-        let rank = open.iter().map(|(rank, _)| *rank).min()?;
-        if self.keys == 0
-            || self.begun.elapsed() >= if rank == HoldRank::Other { OTHERS_TIME } else { LIKELY_TIME }
-        {
+        open.sort_by_key(|(_, place, _)| *place);
+        let rank = open.iter().map(|(rank, ..)| *rank).min()?;
+        let steered = trials.of_purpose(purpose).filter(|it| it.schedule.is_some());
+        let spent: Duration = steered.filter_map(|it| Some(it.age_max(it.exchanges().last()?))).sum();
+        if self.keys == 0 || spent >= if rank == HoldRank::Other { OTHERS_TIME } else { LIKELY_TIME } {
             return None;
         }
-        let of_rank = open.into_iter().filter(|(own, _)| *own == rank).map(|(_, schedule)| schedule);
+        let of_rank = open.into_iter().filter(|(own, ..)| *own == rank).map(|(.., schedule)| schedule);
         let batch = Vec::from_iter(of_rank.take(BATCH_MAX.min(self.keys)));
         for schedule in &batch {
             *self.attempts.entry(schedule.clone()).or_default() += 1;
@@ -76,7 +79,7 @@ impl Steering {
         self.keys -= batch.len();
         let aim = |hold| Aim::Repeat(Placement { hold: Some(hold), ..Placement::default() });
         Some(Batch::LoneRaces(Box::new(
-            batch.into_iter().map(move |(race, hold)| (Purpose::Load, race, aim(hold))),
+            batch.into_iter().map(move |(race, hold)| (purpose, race, aim(hold))),
         )))
     }
 }

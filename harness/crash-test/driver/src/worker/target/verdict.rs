@@ -7,9 +7,9 @@ use ordeal_core::{Anomaly, Judgement, Workload};
 use ordeal_crash_test_decisions::{TrialResult, TrialSymptom};
 use ordeal_engine::campaign::rules::RuleTally;
 use ordeal_engine::error::Result;
-use ordeal_engine::files::outcome::fatal_line;
 use ordeal_engine::run::judge;
 use ordeal_engine::run::recording::Recording;
+use ordeal_judge::fatal_line;
 use ordeal_judge::{RunJudged, has_excused_exit, timeless_violation};
 use ordeal_runner::Stage;
 

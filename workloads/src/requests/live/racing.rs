@@ -1,0 +1,107 @@
+//! Chooses the races outside the load: the steered ones, a few and then enough timed ones of each pair, and last those that
+//! `--known` accepts.
+
+use std::collections::BTreeSet;
+
+use super::jobs::Batch;
+use super::replays::{SPARE_ATTEMPTS, with_controls};
+use super::steering::Steering;
+use super::timing::Aim;
+use crate::requests::judge::analysis::Analysis;
+use crate::requests::judge::pairs;
+use crate::requests::terms::RACES_MIN;
+use crate::requests::trial::{Purpose, Sequence};
+
+/// The timed races of each pair in the first round.
+const FIRST_RACES: usize = 3;
+/// Pairs that lack races get so many further batches.
+const TOP_UPS_MAX: usize = 8;
+
+pub(super) struct Racing {
+    steering: Steering,
+    known_steering: Steering,
+    /// The rounds of timed races that have begun before the load.
+    rounds: usize,
+    has_timed_known: bool,
+    /// How many more keys, in how many more batches, pairs with too few races may get.
+    spare_keys: usize,
+    top_ups: usize,
+}
+
+impl Racing {
+    pub(super) fn new(keys: usize) -> Self {
+        Racing {
+            steering: Steering::new(Purpose::Load, keys),
+            known_steering: Steering::new(Purpose::Known, keys),
+            rounds: 0,
+            has_timed_known: false,
+            spare_keys: keys,
+            top_ups: TOP_UPS_MAX,
+        }
+    }
+
+    /// The next races before the load; `None` once each pair has had its turn.
+    pub(super) fn first(&mut self, analysis: &Analysis<'_>, scenarios: &[Sequence]) -> Option<Batch> {
+        let Analysis { spec, trials, terms, .. } = analysis;
+        if terms.steers
+            && self.rounds == 0
+            && let Some(batch) = self.steering.next(spec, trials, scenarios, terms)
+        {
+            return Some(batch);
+        }
+        let most = [FIRST_RACES, usize::MAX].get(self.rounds).filter(|_| analysis.is_sound())?;
+        self.rounds += 1;
+        self.timed(analysis, scenarios, *most)
+    }
+
+    /// Further races of the pairs that have too few for a pass, unless the run cannot pass anyway.
+    pub(super) fn top_up(&mut self, analysis: &Analysis<'_>, scenarios: &[Sequence]) -> Option<Batch> {
+        self.top_ups = self.top_ups.checked_sub(1).filter(|_| may_pass(analysis))?;
+        self.timed(analysis, scenarios, usize::MAX)
+    }
+
+    /// The next races of the accepted pairs, unless the run cannot pass anyway.
+    pub(super) fn known(&mut self, analysis: &Analysis<'_>, scenarios: &[Sequence]) -> Option<Batch> {
+        let Analysis { spec, trials, terms, .. } = analysis;
+        if self.has_timed_known || scenarios.is_empty() || !may_pass(analysis) {
+            return None;
+        }
+        if terms.steers
+            && let Some(batch) = self.known_steering.next(spec, trials, scenarios, terms)
+        {
+            return Some(batch);
+        }
+        self.has_timed_known = true;
+        let of_pair = |pair: &[usize; 2]| {
+            let own = BTreeSet::from_iter(scenarios.iter().filter(|it| it.pair() == *pair));
+            Vec::from_iter(
+                own.iter()
+                    .cycle()
+                    .take(RACES_MIN + SPARE_ATTEMPTS)
+                    .map(|it| (Purpose::Known, (*it).clone(), Aim::Overlap)),
+            )
+        };
+        Some(Batch::Races(Box::new(Vec::from_iter(terms.known.iter().flat_map(of_pair)).into_iter())))
+    }
+
+    /// The races that the pairs lack, up to so many of each.
+    fn timed(&mut self, analysis: &Analysis<'_>, scenarios: &[Sequence], most: usize) -> Option<Batch> {
+        let mut races = Vec::new();
+        for (pair, count) in pairs::races(analysis) {
+            let own =
+                scenarios.iter().filter(|it| it.pair() == pair && pairs::is_contested(analysis.spec, it));
+            let needed = analysis.terms.needed(pair).map_or(0, |it| it.timed);
+            let lacking = if count < needed { needed - count + SPARE_ATTEMPTS } else { 0 };
+            let own = BTreeSet::from_iter(own);
+            races.extend(own.iter().cycle().skip(count).take(lacking.min(most)).map(|it| (*it).clone()));
+        }
+        races.truncate(self.spare_keys);
+        self.spare_keys -= races.len();
+        (!races.is_empty())
+            .then(|| Batch::Races(with_controls(races.into_iter(), Aim::Overlap, analysis.trials)))
+    }
+}
+
+fn may_pass(analysis: &Analysis<'_>) -> bool {
+    analysis.is_sound() && !analysis.has_failed()
+}
