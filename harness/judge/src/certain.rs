@@ -24,8 +24,10 @@ const PAUSE: Duration = Duration::from_secs(3);
 const PAUSE_FACTOR: u32 = 4;
 /// The interval at which the progress is read.
 const STEP: Duration = Duration::from_millis(100);
-/// Like Adya's phenomena, these anomalies rule out every order of some operations. Later operations only add constraints.
-const IRREVOCABLE: &[&str] = &["nonlinearizable", "incompatible-order"];
+/// Like Adya's phenomena, these anomalies rule out every order of some operations, or one response proves them. Later
+/// operations only add constraints.
+const IRREVOCABLE: &[&str] =
+    &["nonlinearizable", "incompatible-order", "wrong-total", "negative-value", "passed-limit"];
 
 /// Interrupts a run that waits after its load, although it has one of the `wanted` anomalies for good, or any if none is
 /// named. Must be called in the runtime of the run, before that starts.

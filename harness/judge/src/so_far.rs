@@ -7,7 +7,6 @@ use ordeal_core::{Anomaly, EarlyAnomaly, Finding, Phase, Plan, Verdict, finding_
 use ordeal_formats::ReadError;
 use ordeal_os::threads;
 use ordeal_runner::RunConfig;
-use ordeal_workloads::requests;
 use tokio::time::{Instant, sleep};
 
 use crate::certain::is_irrevocable;
@@ -83,8 +82,7 @@ fn read_so_far(config: &RunConfig, shown: &[Name]) -> Result<RunJudged, ReadErro
     let mut judgement = decide(dir, &checkers, &mut file, Stage::InProgress);
     for Finding { checker, verdict, anomalies, .. } in &mut judgement.findings {
         let is_final = |it: &Anomaly| {
-            let is_of_requests = it.recurred.is_some() || it.name == requests::PASSED_LIMIT;
-            checker == finding_names::CRASHES || is_of_requests || is_irrevocable(plan, it)
+            checker == finding_names::CRASHES || it.recurred.is_some() || is_irrevocable(plan, it)
         };
         anomalies.retain(|it| *verdict == Verdict::Invalid && is_final(it) && !shown.contains(&name_of(it)));
     }

@@ -30,5 +30,5 @@ mod tries;
 pub(super) mod words;
 
 pub(super) use self::rules::FAILED_REQUEST;
+pub use self::rules::NAME;
 pub(crate) use self::rules::RULES;
-pub use self::rules::{NAME, PASSED_LIMIT};

@@ -7,8 +7,7 @@ use super::suspect::Flaw;
 /// The name of the workload, and of its finding.
 pub const NAME: &str = "requests";
 pub(in crate::requests) const FAILED_REQUEST: &str = "failed-request";
-/// The anomaly that one answer proves.
-pub const PASSED_LIMIT: &str = "passed-limit";
+pub(super) const PASSED_LIMIT: &str = "passed-limit";
 pub(super) const BROKEN_REQUEST: &str = "broken-request";
 
 pub(super) const SERIAL: Rule = Rule {

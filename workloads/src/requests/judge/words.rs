@@ -254,9 +254,7 @@ fn answers(spec: &Specification<'_>, writes: &[Exchange], is_race: bool, has_bod
         } else {
             String::new()
         };
-        let has_namesake =
-            writes.iter().any(|it| it.step.request == write.step.request && it.step != write.step);
-        let n = if has_namesake && request.parts().any(|it| *it == Part::N) {
+        let n = if request.kind == Kind::Write && request.parts().any(|it| *it == Part::N) {
             format!(" {}", write.step.n)
         } else {
             String::new()

@@ -100,7 +100,7 @@ fn a_lock_that_stays_a_used_id_and_half_a_setup_leave_the_run_undecided() {
     for (name, file, damage) in [
         ("locked", FILE, "A lock may have been left"),
         ("bug-claim", &with_id, "its id was still refused"),
-        ("bug-two-steps", FILE, "neither the whole setup nor none"),
+        ("bug-two-steps", &format!("# @known open with open\n{FILE}"), "neither the whole setup nor none"),
     ] {
         folder.write("wallet.http", file);
         let command = format!(
