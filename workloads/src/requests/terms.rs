@@ -29,8 +29,10 @@ pub(super) struct Terms {
     pub(super) failing: Vec<[usize; 2]>,
     /// Its other causes, such as `lost-write`. The judge of the run accepts those.
     pub(super) accepted: Vec<String>,
-    /// With `--again`, the only pairs that race, each with the timed and the steered races that it needs.
+    /// With `--again`, the broken pairs, each with the timed and the steered races that it needs.
     pub(super) again: BTreeMap<[usize; 2], Needed>,
+    /// Whether `--again` also tries faults. Any pair may have met those, so all race.
+    pub(super) has_tries: bool,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -42,12 +44,14 @@ pub(super) struct Needed {
 impl Terms {
     /// How often a pair must race for a pass; `None` if it does not race.
     pub(super) fn needed(&self, pair: [usize; 2]) -> Option<Needed> {
-        let own = if self.is_again() { *self.again.get(&pair)? } else { Needed::default() };
+        let own = self.again.get(&pair).copied();
+        let own = if self.is_again() { own? } else { own.unwrap_or_default() };
         Some(Needed { timed: own.timed.max(RACES_MIN), ..own })
     }
 
+    /// Whether only the broken pairs race.
     pub(super) fn is_again(&self) -> bool {
-        !self.again.is_empty()
+        !self.again.is_empty() && !self.has_tries
     }
 
     /// Each pair of `--known` is written as a verdict prints it, with or without its anomaly.
@@ -59,6 +63,7 @@ impl Terms {
         let mut terms = Terms {
             has_faults: !plan.all_fault_kinds().is_empty(),
             steers,
+            has_tries: plan.settings.tries.is_some(),
             interrupts_commits: steers && plan.faults.iter().any(interrupts),
             patience: plan.ready_timeout(),
             url: plan.options.get(URL_TARGET).filter(|_| plan.target == URL_TARGET).cloned(),

@@ -52,13 +52,19 @@ impl<'t> Case<'t> {
         (is_announced || racing.iter().any(|it| it.is_busy())).then_some(Ambiguity::NewWord(word))
     }
 
+    /// The orders that accept and refuse its writes as they were, each with the fields in which the state differs.
+    fn possible_orders<'s>(&self, spec: &'s Specification<'t>) -> Vec<(&'s Sample<'t>, Vec<Field>)> {
+        let all = self.samples(spec).into_iter().zip(self.differences(spec));
+        all.filter(|(sample, _)| !self.fit_of_answers(spec, sample).is_wrong()).collect()
+    }
+
     /// Whether some order differs from the state in only one field of an answer, which has a new word, or is a list that
     /// no order gives.
     fn may_record_failure(&self, spec: &Specification<'t>) -> bool {
         let Some(read) = self.wrong_read(spec).filter(|it| it.exchange.is_success()) else { return false };
         let top = |(read, path): &Field| (*read, path.first().cloned());
         let differences = self.differences(spec);
-        differences.iter().any(|fields| {
+        self.possible_orders(spec).iter().any(|(_, fields)| {
             let Some(first) = fields.first().filter(|first| fields.iter().all(|it| top(it) == top(first)))
             else {
                 return false;
@@ -83,8 +89,7 @@ impl<'t> Case<'t> {
             let [own, due] = [&state, spec.state(moment, sample)].map(|it| leaves(&it[read].value()));
             path.iter().any(|part| part == ITEMS) && excess_at(path, &own, &due) > Some(0.0)
         };
-        self.reordered_list(spec).is_some()
-            || self.samples(spec).into_iter().zip(self.differences(spec)).any(is_later)
+        self.reordered_list(spec).is_some() || self.possible_orders(spec).into_iter().any(is_later)
     }
 
     /// Whether a write has succeeded with an answer that may say that a part of it has failed: a word that no replay has,

@@ -142,7 +142,7 @@ impl<'t> Analysis<'t> {
     fn pursue(&mut self) {
         let mut frequency = BTreeMap::new();
         let mut of_load =
-            Vec::from_iter((0..self.suspects.len()).filter(|&at| self.suspects[at].is_pursued(self.spec)));
+            Vec::from_iter((0..self.suspects.len()).filter(|&at| self.suspects[at].gets_tries(self.spec)));
         of_load
             .iter()
             .for_each(|&at| *frequency.entry(self.suspects[at].case.trial.scenario()).or_insert(0) += 1);
@@ -153,6 +153,7 @@ impl<'t> Analysis<'t> {
         of_load.sort_by_cached_key(|&at| {
             let suspect = &self.suspects[at];
             (
+                suspect.ambiguity.is_some(),
                 !recurred.contains(&race_of(suspect)),
                 suspect.is_weak,
                 !suspect.case.trial.was_held() && suspect.case.trial.interruption().is_none(),

@@ -110,7 +110,7 @@ impl Pairs {
                 _ if unconfirmed.contains(&pair) && is_open() => Outcome::Untried,
                 _ if unconfirmed.contains(&pair) => Outcome::Unconfirmed,
                 _ if unjudged.contains(&pair) => Outcome::Unjudged,
-                None if !analysis.terms.is_again() => Outcome::NoState,
+                None if !analysis.terms.again.contains_key(&pair) => Outcome::NoState,
                 timed if timed < Some(&needed.timed) || held < needed.steered => Outcome::FewRaces,
                 _ if cases.iter().any(|it| it.fit == Fit::AnswerOnly) => Outcome::OddAnswers,
                 _ => Outcome::Held,

@@ -115,8 +115,13 @@ impl<'t> Suspect<'t> {
 
     /// Whether it is a key of the load, the effects of all its writes are compared, and it is not ambiguous.
     pub(super) fn is_pursued(&self, spec: &Specification<'t>) -> bool {
+        self.ambiguity.is_none() && self.gets_tries(spec)
+    }
+
+    /// A gap in a list is no violation, but the controls of its tries may show that it is noise.
+    pub(super) fn gets_tries(&self, spec: &Specification<'t>) -> bool {
         self.case.trial.purpose == Purpose::Load
-            && self.ambiguity.is_none()
+            && matches!(self.ambiguity, None | Some(Ambiguity::Skipped))
             && self.case.changes(spec).all(|it| spec.is_visible(it.exchange.step.request))
     }
 

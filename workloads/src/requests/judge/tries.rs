@@ -113,7 +113,13 @@ impl<'t> Tries<'_, 't> {
             wrong.iter().filter(|&&at| self.suspects[at].read_lack(self.trials.now_ns).is_none()).count()
                 >= RECURRENCES;
         let proof = Proof::Recurred { tries: again, controls, is_alone };
-        (Retried { example, proof: (is_confirmed && has_lasted).then_some(proof) }, lack)
+        (
+            Retried {
+                example,
+                proof: (is_confirmed && has_lasted && suspect.ambiguity.is_none()).then_some(proof),
+            },
+            lack,
+        )
     }
 
     /// The positions of the suspects of a kind among these keys.

@@ -50,6 +50,7 @@ fn a_refused_write_must_have_no_effect() {
 #[test]
 fn two_winners_count_whatever_the_status_of_a_refusal() {
     found("redirect", SHOP).says("both-accepted").says("/soldout");
+    beside("lease broken", SHOP, "$audit").exits(1).says("wrong-state");
 }
 
 #[test]

@@ -235,6 +235,16 @@ def ticket(key, row, verb, n):
     return 200, {}
 
 
+def lease(key, row, verb, n):
+    """Only one request may pay. A second one does so too, and then notices that it has lost its lock."""
+    if "paid" in row:
+        return 402, {}
+    query()
+    with LOCKS[key]:
+        row.update(paid=n, entries=[*row.get("entries", []), n])
+        return 200 if len(row["entries"]) == 1 else 500, {}
+
+
 def create(key):
     if KIND == "welcome":
         with missing_lock(key):
