@@ -57,7 +57,7 @@ pub use registry::{CHECKERS, JUDGES, JudgeEntry, MODELS, Made, judge_named};
 pub use run::crashes::describe::{
     ChangeOfFiles, LogCause, crash_with_cause, last_change_of_files, restart_policy,
 };
-pub use run::crashes::{Crashes, is_allowed_panic, is_runtime_error, panics_in_log};
+pub use run::crashes::{Crashes, INCIDENTS, is_allowed_panic, is_runtime_error, panics_in_log};
 pub use run::faults::Faults;
 pub use run::outage::Outage;
 pub use run::recovery::Recovery;

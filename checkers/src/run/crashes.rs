@@ -42,7 +42,7 @@ const RESTARTED: Ground = Ground::Undecidable(
 /// The number of characters of a panic that a message shows.
 const SHOWN: usize = 120;
 /// The number of incidents reported per log.
-const INCIDENTS: usize = 20;
+pub const INCIDENTS: usize = 20;
 /// The number of lines that belong to one incident, from its first.
 const INCIDENT_LINES: usize = 10;
 
@@ -163,7 +163,8 @@ impl Intake for CrashReports {
             finding = finding.excusing(&RULES, &STAYS_UP, &excuse).with("restarts", restarts.len());
             finding.run.excused_exits = restarts.iter().map(|(_, event)| event.index).collect();
         }
-        Finding { anomalies, ..finding }
+        let is_incomplete = !anomalies.is_empty() && !excused.is_empty();
+        Finding { anomalies, incomplete: is_incomplete.then(|| listed(&excused, 5, "; ")), ..finding }
     }
 }
 

@@ -92,15 +92,15 @@ impl KnownCause {
     /// Whether it covers runs with this symptom, all of which had these impacts.
     pub fn covers(&self, symptom: &Symptom, impacts: &BTreeSet<Impact>) -> bool {
         let has_anomaly = nameable(&self.anomaly) == nameable(&symptom.anomaly);
-        if self.is_pair() && self.pair() == symptom.fatal_line.as_deref().and_then(pair_in) {
+        if self.pair().is_some() && self.pair() == symptom.fatal_line.as_deref().and_then(pair_in) {
             return has_anomaly || self.line.is_none();
         }
         has_anomaly && self.matches_line(symptom) && self.matches_impact(impacts)
     }
 
-    /// Whether it names two requests.
-    pub fn is_pair(&self) -> bool {
-        self.pair().is_some()
+    /// Whether it names two requests, alone or after such an anomaly.
+    pub fn is_pair_with(&self, is_of_races: impl Fn(&str) -> bool) -> bool {
+        self.pair().is_some() && (self.line.is_none() || is_of_races(&self.anomaly))
     }
 
     fn pair(&self) -> Option<BTreeSet<&str>> {

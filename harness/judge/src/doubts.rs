@@ -136,11 +136,19 @@ impl Doubt {
             Doubt::Caveat { .. } => verdict == Some(Invalid),
             Doubt::Unconfirmed { .. } => verdict != Some(Invalid),
             // Any other reason says more, such as the error of the reads that are missing.
-            Doubt::NoChance { .. }
-            | Doubt::UntestedPromise { .. }
-            | Doubt::Unreadable(Unreadable::LastLine) => verdict == Some(Valid),
-            _ => true,
+            _ => !self.yields_to_violations() || verdict == Some(Valid),
         }
+    }
+
+    /// Whether it does not matter beside a violation.
+    pub(crate) fn yields_to_violations(&self) -> bool {
+        matches!(
+            self,
+            Doubt::Unconfirmed { .. }
+                | Doubt::NoChance { .. }
+                | Doubt::UntestedPromise { .. }
+                | Doubt::Unreadable(Unreadable::LastLine)
+        )
     }
 
     fn covers_anomaly(&self, scope: Scope, anomaly: &Anomaly, history: &History) -> bool {

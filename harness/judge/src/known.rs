@@ -6,6 +6,7 @@ use ordeal_campaign::{Impact, KnownCause, Symptom, general_line};
 use ordeal_core::rules::{CheckerRules, RuleOutcome};
 use ordeal_core::{Anomaly, Finding, History, Plan, Remark, Timeline, Verdict, Workload};
 use ordeal_os::text::without_colours;
+use ordeal_workloads::requests;
 
 use crate::findings::{Findings, Subject};
 use crate::rules::rules_in;
@@ -26,7 +27,11 @@ pub(crate) fn causes(plan: &Plan, workload: &dyn Workload) -> Vec<KnownCause> {
     let properties = workload.properties(plan);
     let texts = plan.settings.known.iter().flatten().chain(&properties.known);
     let causes = texts.filter_map(|text| text.parse::<KnownCause>().ok());
-    causes.filter(|cause| !(properties.judges_by_replay && cause.is_pair())).collect()
+    let is_of_requests = |anomaly: &str| {
+        rules_in(plan, requests::NAME)
+            .is_some_and(|it| it.all().any(|rule| rule.anomalies.contains(&anomaly)))
+    };
+    causes.filter(|cause| !(properties.judges_by_replay && cause.is_pair_with(is_of_requests))).collect()
 }
 
 /// Takes the known violations out of the findings, and names the causes that have none. `history` has the cited events.

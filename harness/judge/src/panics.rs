@@ -4,6 +4,7 @@ use std::cell::LazyCell;
 use std::io;
 
 use ordeal_campaign::Impact;
+use ordeal_checkers::INCIDENTS;
 use ordeal_checkers::format::quoted;
 use ordeal_checkers::{LogCause, crash_with_cause};
 use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
@@ -50,6 +51,7 @@ pub(crate) fn in_logs(dir: &RunDir, plan: &Plan, history: &History) -> Finding {
     let mut anomalies = Vec::new();
     let mut allowed = Vec::new();
     let mut unsearched = None;
+    let mut is_cut_short = false;
     // Only needed if there is a panic.
     let times = LazyCell::new(|| LogTimes::read(dir));
     for id in (0..plan.all_nodes()).map(names::node) {
@@ -62,6 +64,7 @@ pub(crate) fn in_logs(dir: &RunDir, plan: &Plan, history: &History) -> Finding {
                 unsearched = Some(Unsearched::TooLong { node: id.clone() });
             }
             let mut panics = ordeal_checkers::panics_in_log(&id, &String::from_utf8_lossy(&bytes));
+            is_cut_short |= panics.len() == INCIDENTS;
             for panic in &mut panics {
                 panic.fatal_line = Some(exceptions::of_panic(panic));
             }
@@ -84,8 +87,11 @@ pub(crate) fn in_logs(dir: &RunDir, plan: &Plan, history: &History) -> Finding {
         (0, Some(_)) => Verdict::Unknown,
         (0, None) => Verdict::Valid,
     };
+    let is_incomplete = verdict == Verdict::Invalid && (is_cut_short || unsearched.is_some());
+    let incomplete = is_incomplete
+        .then(|| format!("not all of the logs were searched; that ends after {INCIDENTS} panics in one"));
     let summary = summary(anomalies.len(), unsearched);
-    Finding { anomalies, ..Finding::new(finding_names::LOGS, verdict, summary) }.excusing(
+    Finding { anomalies, incomplete, ..Finding::new(finding_names::LOGS, verdict, summary) }.excusing(
         &RULES,
         &NO_PANIC,
         &Excuse::of(&allowed, MAY_EXIT),

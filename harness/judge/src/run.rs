@@ -146,22 +146,15 @@ pub(crate) fn decide(
     let cited = cited(findings.iter().map(|(_, finding)| finding));
     add_events(&dir.history(), &OPTIONS, &cited, history, stage == Stage::Ended);
     for doubt in &doubts {
-        let withdrawn = doubt.apply(&mut findings, history, &rules_of);
-        match (doubt, findings.last_mut()) {
-            (Doubt::Speed, _) => findings.push((Subject::Other, speed::finding(plan.speed(), withdrawn))),
-            (Doubt::Stall(all), _) => findings.extend(stalls::finding(all).map(|it| (Subject::Other, it))),
-            (
-                Doubt::Unfinished(Unfinished::Stopped(anomaly)) | Doubt::Unconfirmed { anomaly },
-                Some((Subject::End, added)),
-            ) => {
-                added.run.stopped_at = Some(anomaly.clone());
-            }
-            _ => {}
-        }
+        apply(doubt, plan, history, &mut findings);
     }
     // A crash test lists its known violations itself.
     if !checkers.known.is_empty() && !crash_test::is_recovery(&history.events) {
+        let had_failed = findings.iter().any(|(_, finding)| finding.verdict == Verdict::Invalid);
         known::accept(&checkers.known, plan, history, &mut findings);
+        for doubt in doubts.iter().filter(|doubt| had_failed && doubt.yields_to_violations()) {
+            apply(doubt, plan, history, &mut findings);
+        }
     }
     // Causes come before the findings that only lack their evidence.
     sort_by_key(&mut findings, |(subject, finding)| match (subject, finding.verdict) {
@@ -171,6 +164,21 @@ pub(crate) fn decide(
     });
     obligations::conclude(&mut findings);
     Judgement::of(findings.into_iter().map(|(_, finding)| finding).collect())
+}
+
+fn apply(doubt: &Doubt, plan: &Plan, history: &History, findings: &mut Findings) {
+    let withdrawn = doubt.apply(findings, history, &|checker| rules_in(plan, checker));
+    match (doubt, findings.last_mut()) {
+        (Doubt::Speed, _) => findings.push((Subject::Other, speed::finding(plan.speed(), withdrawn))),
+        (Doubt::Stall(all), _) => findings.extend(stalls::finding(all).map(|it| (Subject::Other, it))),
+        (
+            Doubt::Unfinished(Unfinished::Stopped(anomaly)) | Doubt::Unconfirmed { anomaly },
+            Some((Subject::End, added)),
+        ) => {
+            added.run.stopped_at = Some(anomaly.clone());
+        }
+        _ => {}
+    }
 }
 
 fn is_silent(finding: &Finding) -> bool {

@@ -122,10 +122,15 @@ fn a_run_ends_soon_after_its_first_violation() {
 }
 
 #[test]
-fn a_known_violation_neither_ends_nor_fails_a_run_and_its_rule_is_not_held() {
-    let more =
-        "--for 2s --rate 500 --bug stale-read --stop-at-violation --known nonlinearizable --known crash";
-    let printed = run(&Folder::new(), more).exits(0).prints("it is broken, which is accepted by `--known`");
+fn a_known_violation_neither_ends_nor_fails_a_run_and_hides_no_other_result() {
+    let with = |more: &str| {
+        let flags = "--for 1s --warmup 100ms --rate 500 --bug stale-read --known nonlinearizable";
+        run(&Folder::new(), &format!("{flags} {more}"))
+    };
+    with("").exits(1).prints("divergence");
+    with("--known divergence --max-outage 1m").exits(3);
+    let printed = with("--known divergence --known crash --stop-at-violation").exits(0);
+    let printed = printed.prints("it is broken, which is accepted by `--known`");
     let printed = printed.prints("no violation matches the known `crash`");
     assert!(!printed.stderr.contains("the load ends"), "{printed}");
 }

@@ -241,6 +241,10 @@ impl<'t> Analysis<'t> {
         all.filter(|case| case.trial.purpose == Purpose::Load)
     }
 
+    fn is_known(&self, flaw: Flaw) -> bool {
+        self.terms.accepted.iter().any(|it| it == anomaly_name(flaw))
+    }
+
     /// Whether no mask is left to learn that would explain it.
     fn is_vetted(&self, suspect: &Suspect<'t>) -> bool {
         self.replay_lacks(suspect).is_empty() && suspect.read_lack(self.trials.now_ns).is_none()
@@ -287,7 +291,7 @@ impl<'t> Analysis<'t> {
             Symptom::NoOrder if is_disturbed && !suspect.case.fit.is_wrong() => Excused::AnswerInFault,
             _ if suspect.is_loose && is_disturbed => Excused::Loose,
             Symptom::NoOrder if is_disturbed && suspect.case.may_report_failure(self.spec) => {
-                Excused::PartInFault
+                if self.is_known(Flaw::HalfApplied) { Excused::KnownPart } else { Excused::PartInFault }
             }
             _ => return None,
         })
@@ -312,7 +316,14 @@ impl<'t> Analysis<'t> {
             it.case.trial.writes.len() > 1
                 && confirmed.iter().any(|(flaw, pair)| *pair == Some(it.case.pair()) && explains(*flaw))
         };
-        rest.retain(|it| !confirmed.contains(&it.kind()) && !has_raced_wrongly(it));
+        // A race that may be accepted must not hide what its keys have lost afterwards.
+        let may_be_hidden = |it: &Suspect<'_>| {
+            !self.terms.accepted.is_empty()
+                && !it.may_recur(self.terms.has_faults)
+                && it.is_late
+                && !it.case.early.is_empty()
+        };
+        rest.retain(|it| may_be_hidden(it) || (!confirmed.contains(&it.kind()) && !has_raced_wrongly(it)));
         let is_disturbed = |it: &Suspect<'_>| {
             let Trial { began_ns, early, late, .. } = it.case.trial;
             let seen_ns = if it.is_late { late.last() } else { early.last().or(late.last()) }
@@ -333,7 +344,7 @@ impl<'t> Analysis<'t> {
             let all =
                 Vec::from_iter(rest.iter().copied().filter(|it| it.flaw_with_fault == flaw && !it.is_weak));
             // What is known to happen needs no confirmation.
-            let is_known = self.terms.accepted.iter().any(|it| it == anomaly_name(flaw));
+            let is_known = self.is_known(flaw);
             let is_proved = |it: &&&Suspect<'t>| is_known || (it.is_pursued(self.spec) && self.is_vetted(it));
             let proved = Vec::from_iter(all.iter().filter(is_proved));
             if proved.len() >= if is_known { 1 } else { KEYS_MIN }

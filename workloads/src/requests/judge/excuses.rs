@@ -25,6 +25,8 @@ pub(super) enum Excused {
     RefusedAsRepeat,
     /// A write near a fault has had a part of its effect, and its answer may say so.
     PartInFault,
+    /// The same, where `--known` accepts half-applied writes.
+    KnownPart,
     /// A fault at a commit has left a key locked or half created, but no second one with that request.
     DamagedOnce,
     /// The state is right, but an answer fits no order.
@@ -57,11 +59,13 @@ impl Excused {
                 (&SERIAL, Allowed("A repeat of a request with its id gets the same status"))
             }
             Excused::PartInFault => (
-                &WHOLE,
+                &SERIAL,
                 Undecidable(
-                    "Its unusual answer may report that a part has failed; `# @strict` makes that a violation",
+                    "Its unusual answer may report that a part has failed. If so, give `--known half-applied`, and otherwise \
+                     add `# @strict`",
                 ),
             ),
+            Excused::KnownPart => (&WHOLE, Undecidable("Partial effects are accepted by `--known`")),
             Excused::DamagedOnce => (&WHOLE, Undecidable("No second key with that request showed it")),
             Excused::OddAnswer => (&SERIAL, Allowed("`# @strict` makes that a violation")),
             Excused::Loose => {

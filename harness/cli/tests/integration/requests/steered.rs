@@ -89,7 +89,7 @@ fn a_lost_answer_to_a_commit_shows_a_retry_that_has_a_second_effect() {
     };
     run("bug-retry").exits(1).prints("`spend` lost the store's answer to its commit no. 1, `DECRBY coins:*`");
     run("atomic").exits(0).prints("writes met 6 of 6 faults at their commits");
-    run("batch").exits(0).prints("may report that a part has failed");
+    run("batch").exits(3).prints("may report that a part has failed");
 }
 
 #[test]
