@@ -108,6 +108,17 @@ fn a_correct_service_is_valid_despite_noise_conflicts_and_ending_sessions() {
         .prints("5 of 5 pairs raced")
         .prints("$.loads[*].id")
         .prints("give `--target`");
+    let mut read = std::collections::HashSet::new();
+    for event in folder.json_lines("run/history.jsonl") {
+        let key = event["key"].to_string();
+        assert!(
+            event["value"]["role"] != "write" || !read.contains(&key),
+            "{key} is written after its reads"
+        );
+        if event["value"]["role"] == "late" {
+            read.insert(key);
+        }
+    }
 }
 
 #[test]

@@ -343,6 +343,7 @@ fn repeats(spec: &Specification<'_>, trial: &Trial) -> Option<Job> {
     };
     let steps = BTreeSet::from_iter(trial.writes.iter().filter(is_open).map(|it| it.step));
     let actions = steps.iter().map(|&step| Action::Send(0, Role::Write, step));
-    (case::is_judged(spec, trial) && !steps.is_empty())
+    // A key from before the load has had its last reads.
+    (case::is_judged(spec, trial) && trial.late.is_empty() && !steps.is_empty())
         .then(|| Job::new(trial.key.clone(), trial.purpose, actions))
 }
