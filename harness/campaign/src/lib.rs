@@ -4,19 +4,16 @@
 //! tested against a simulated system.
 
 pub mod audit;
-mod fatal_line;
 mod governor;
-mod known;
+mod impact;
 mod means;
 mod order;
 mod shard;
 mod shrink;
-mod symptom;
 mod tally;
 
-pub use fatal_line::general_line;
 pub use governor::{Governor, Usage};
-pub use known::{KnownCause, KnownCauseError};
+pub use impact::{impact, impacts_until};
 pub use means::{Difference, difference, mean, median, paired_difference};
 pub use order::{FaultShare, Order};
 pub use shard::Shard;
@@ -24,5 +21,7 @@ pub use shrink::{
     AcceptedPlan, Candidate, Clues, Decided, Moment, Next, Outcome, Settings, Shrinker, Trial,
     can_aim_at_a_write, close_gaps, end_load, end_load_at,
 };
-pub use symptom::{Impact, KEPT_RUNS, Symptom};
 pub use tally::Tally;
+
+/// So many of the first runs with a symptom are kept.
+pub const KEPT_RUNS: usize = 3;

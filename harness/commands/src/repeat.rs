@@ -6,8 +6,7 @@ mod summary;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use ordeal_campaign::Symptom;
-use ordeal_core::Plan;
+use ordeal_core::{Plan, Symptom};
 use ordeal_engine::campaign::results::Results;
 use ordeal_engine::campaign::rules::RuleTally;
 use ordeal_engine::campaign::tested::Subject;
@@ -57,6 +56,7 @@ pub fn repeat(engine: &Engine, request: &RepeatRequest) -> Result<Conclusion> {
     let plan = ["--plan".into(), source.file.clone().into()];
     let mut run =
         Run::of_arguments(plan.into_iter().chain(changes.words.iter().map(OsString::from))).at_speed(speed);
+    run = run.knowing(&options.known);
     if !request.has_stop && !names.is_empty() {
         run = run.stop_at(&names, SkipFinalReads::Never);
     }

@@ -23,6 +23,8 @@ pub struct Finding {
     pub counts: Option<BTreeMap<String, usize>>,
     /// Why an invalid finding could not judge everything.
     pub incomplete: Option<String>,
+    /// The search that its violations have made impossible, so that accepting those cannot make it valid.
+    pub skipped_search: Option<&'static str>,
     /// The chances of each rule to fail, by the name of its first anomaly.
     pub chances: BTreeMap<String, Chances>,
     /// The anomalies that cannot hide a violation of a rule, by the same name.

@@ -27,6 +27,7 @@ mod copies;
 mod disk;
 mod effects;
 mod exit_reason;
+mod fatal_line;
 mod fault_fields;
 mod fault_words;
 mod final_write;
@@ -38,6 +39,7 @@ mod history;
 mod http_status;
 mod injection;
 mod judgement;
+mod known;
 mod lines;
 mod link;
 mod machine;
@@ -83,6 +85,7 @@ mod statements;
 mod step;
 pub mod stored;
 pub mod suite;
+mod symptom;
 mod target;
 mod test_event;
 mod testable_promise;
@@ -115,6 +118,7 @@ pub use copies::{COPIES_QUIET_MS, CopyComparison, CopyDifference};
 pub use disk::{DiskModel, Fate, LAYER_CHANGES, LAYER_WORK, UnknownDisk};
 pub use effects::{Effect, Effects};
 pub use exit_reason::ExitReason;
+pub use fatal_line::general_line;
 pub use fault_fields::FaultFields;
 pub use fault_words::{Hit, fault_in_words, fault_in_words_with, name_and_hit};
 pub use final_write::writes_fresh_key;
@@ -125,6 +129,7 @@ pub use history::{HISTORY_VERSION, History, HistoryError, Operation};
 pub use http_status::HttpStatus;
 pub use injection::{InjectionId, Lock, Probe};
 pub use judgement::{Judgement, Totals, VERDICT_VERSION, VerdictFile};
+pub use known::{KnownCause, KnownCauseError};
 pub use lines::Lines;
 pub use link::switch::{
     ConnectionFailure, ConnectionRule, Handling, HitSocket, Hits, Openers, PROBE_PORTS, Party, RuleId,
@@ -178,6 +183,7 @@ pub use stages::{
 pub use statements::{HeldRace, NO_STATEMENTS, Statement, StatementMark, schedules_in_words};
 pub use step::{FaultStep, LONG_FAULT_MS};
 pub use stored::verdict::SCRIPT;
+pub use symptom::{Impact, Symptom};
 pub use target::{
     Actions, Bug, Membership, PROXY_VARIABLES, Primary, Target, TargetError, URL_TARGET, Versions,
 };

@@ -32,7 +32,7 @@ pub struct Properties {
     /// Whether it judges the load by sending its requests again after the healing, and so needs its final reads.
     pub judges_by_replay: bool,
     /// The violations that its own file accepts, as `--known` names them.
-    pub known: Vec<String>,
+    pub known: Vec<crate::KnownCause>,
     /// The names of the writes that must each meet a kill and a lost response.
     pub writes_to_interrupt: Vec<String>,
     /// Whether it only stores data, so that a single node has nothing left to do once it answers.

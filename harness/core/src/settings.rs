@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{DiskModel, TestablePromise, arguments, speed};
+use crate::{DiskModel, KnownCause, Symptom, TestablePromise, arguments, speed};
 
 /// The longest duration in a plan, in milliseconds: a week.
 pub const TIME_MS_MAX: u64 = 7 * 24 * 3_600_000;
@@ -87,7 +87,11 @@ pub struct Settings {
     /// The file of `--requests`.
     pub requests: Option<String>,
     /// The violations that `--known` or the manifest accepts.
-    pub known: Option<Vec<String>>,
+    pub known: Option<Vec<KnownCause>>,
+    /// Those that the campaign of this run accepts. Such a race still fails the run, but does not cut it short.
+    pub known_to_campaign: Option<Vec<KnownCause>>,
+    /// The violations about which `--again` asks. Nothing accepts those.
+    pub asked: Option<Vec<Symptom>>,
     /// The only pairs that race, because `--again` asks whether they still go wrong.
     pub again: Option<Vec<BrokenPair>>,
     /// Whether its races are steered at the calls to a store.
@@ -175,6 +179,12 @@ pub struct NamedSteps {
 }
 
 impl Settings {
+    /// The violations that do not fail the run. `own`: those that the file of its workload names.
+    pub fn accepted<'a>(&'a self, own: &'a [KnownCause]) -> impl Iterator<Item = &'a KnownCause> {
+        let is_asked = |cause: &KnownCause| self.asked.iter().flatten().any(|it| cause.may_cover(it));
+        self.known.iter().flatten().chain(own).filter(move |cause| !is_asked(cause))
+    }
+
     /// The name of [`Settings::extra_ms`] in `--promise`.
     pub const EXTRA_MS: &str = "extra-ms";
     /// The name of [`Settings::stuck_before`].

@@ -19,7 +19,8 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ordeal_campaign::{KnownCause, Shard};
+use ordeal_campaign::Shard;
+use ordeal_core::KnownCause;
 use ordeal_os::{beneath, secrets};
 use ordeal_report::CampaignPage;
 use ordeal_runner::RunDir;

@@ -14,8 +14,8 @@ mod trials;
 
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::{Clues, Moment, Settings, Shrinker, Symptom};
-use ordeal_core::Plan;
+use ordeal_campaign::{Clues, Moment, Settings, Shrinker};
+use ordeal_core::{Plan, Symptom};
 use ordeal_nemesis::Registry;
 use ordeal_report::count;
 

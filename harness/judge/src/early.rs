@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::history::OPTIONS;
+use crate::known::symptom;
 use crate::run::{findings_in, violations};
 
 /// The least time between two readings of the history. It is shorter for runs without final reads, because `shrink` has short loads.
@@ -31,7 +32,12 @@ const STEP: Duration = Duration::from_millis(20);
 /// # Errors
 /// When the history cannot be read.
 pub fn violations_so_far(config: &RunConfig) -> Result<Vec<Anomaly>, ReadError> {
-    findings_in(&config.dir, &config.plan, &*config.workload, history_so_far(config)?).map(violations)
+    let mut found =
+        violations(findings_in(&config.dir, &config.plan, &*config.workload, history_so_far(config)?)?);
+    let known = config.plan.settings.known_to_campaign.as_deref().unwrap_or_default();
+    // A race is found before the faults, which it would otherwise keep from ever being tried.
+    found.retain(|it| it.recurred.is_none() || !known.iter().any(|cause| cause.may_cover(&symptom(it))));
+    Ok(found)
 }
 
 pub(crate) fn history_so_far(config: &RunConfig) -> Result<Reader, ReadError> {

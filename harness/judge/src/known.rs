@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use ordeal_campaign::{Impact, KnownCause, Symptom, general_line};
+use ordeal_campaign::impacts_until;
 use ordeal_core::rules::{CheckerRules, RuleOutcome};
-use ordeal_core::{Anomaly, Finding, History, Plan, Remark, Timeline, Verdict, Workload};
+use ordeal_core::{
+    Anomaly, Finding, History, KnownCause, Plan, Remark, Symptom, Timeline, Verdict, Workload, general_line,
+};
 use ordeal_os::text::without_colours;
 use ordeal_workloads::requests;
 
@@ -22,16 +24,16 @@ pub fn fatal_line(anomaly: &Anomaly) -> Option<String> {
     line.contains(char::is_alphabetic).then_some(line)
 }
 
+/// What `--known` can name of a violation.
+pub fn symptom(anomaly: &Anomaly) -> Symptom {
+    Symptom { anomaly: anomaly.name.clone(), fatal_line: fatal_line(anomaly) }
+}
+
 /// Those of the flags, the manifest and the workload's file. A file of requests judges its pairs itself.
 pub(crate) fn causes(plan: &Plan, workload: &dyn Workload) -> Vec<KnownCause> {
     let properties = workload.properties(plan);
-    let texts = plan.settings.known.iter().flatten().chain(&properties.known);
-    let causes = texts.filter_map(|text| text.parse::<KnownCause>().ok());
-    let is_of_requests = |anomaly: &str| {
-        rules_in(plan, requests::NAME)
-            .is_some_and(|it| it.all().any(|rule| rule.anomalies.contains(&anomaly)))
-    };
-    causes.filter(|cause| !(properties.judges_by_replay && cause.is_pair_with(is_of_requests))).collect()
+    let is_left_to_workload = |cause: &KnownCause| properties.judges_by_replay && requests::is_race(cause);
+    plan.settings.accepted(&properties.known).filter(|cause| !is_left_to_workload(cause)).cloned().collect()
 }
 
 /// Takes the known violations out of the findings, and names the causes that have none. `history` has the cited events.
@@ -40,9 +42,7 @@ pub(crate) fn accept(known: &[KnownCause], plan: &Plan, history: &History, findi
     let covers = |cause: &KnownCause, anomaly: &Anomaly| {
         let cited = history.events.iter().filter(|event| anomaly.events.contains(&event.index));
         let seen_ns = cited.map(|event| event.time).max().unwrap_or(u64::MAX);
-        let earlier = injections.iter().filter(|fault| fault.proved && fault.from_ns <= seen_ns);
-        let symptom = Symptom { anomaly: anomaly.name.clone(), fatal_line: fatal_line(anomaly) };
-        cause.covers(&symptom, &earlier.filter_map(Impact::of).collect())
+        cause.covers(&symptom(anomaly), &impacts_until(&injections, seen_ns))
     };
     let is_matched =
         |cause: &&KnownCause| findings.iter().flat_map(|(_, it)| &it.anomalies).any(|it| covers(cause, it));
@@ -75,6 +75,11 @@ fn without(finding: &Finding, rules: Option<&CheckerRules>, is_known: &dyn Fn(&A
     let has_others =
         counted.any(|name| !names.contains(name) && !is_known(&Anomaly::new(name, "", Vec::new())));
     if rest.anomalies.is_empty() && !has_others {
+        if let Some(what) = finding.skipped_search {
+            rest.incomplete.get_or_insert(format!(
+                "the violation that is {ACCEPTED} has prevented the search for {what}; fix it, or promise a weaker level"
+            ));
+        }
         rest.verdict = if rest.incomplete.is_some() { Verdict::Unknown } else { Verdict::Valid };
         rest.summary = rest.incomplete.take().unwrap_or(format!("{}, which is {ACCEPTED}", finding.summary));
         rest.counts = None;

@@ -3,15 +3,14 @@
 use std::cell::LazyCell;
 use std::io;
 
-use ordeal_campaign::Impact;
 use ordeal_checkers::INCIDENTS;
 use ordeal_checkers::format::quoted;
 use ordeal_checkers::{LogCause, crash_with_cause};
 use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
 use ordeal_core::text::{count, cut, listed};
 use ordeal_core::{
-    Damage, Effect, Finding, HarnessEvent, History, NodeExit, NodeNames, Phase, Plan, Promise, Remark,
-    Settings, Timeline, Topology, Verdict, finding_names, names,
+    Damage, Effect, Finding, HarnessEvent, History, Impact, NodeExit, NodeNames, Phase, Plan, Promise,
+    Remark, Settings, Timeline, Topology, Verdict, finding_names, names,
 };
 use ordeal_runner::{LogTimes, RunDir};
 
@@ -131,7 +130,7 @@ fn must_handle(plan: &Plan, history: &History, node: &str, at_ns: u64) -> bool {
         return plan.settings.damage == Some(Damage::Handled);
     }
     let mut allowing = earlier.iter().filter(|fault| fault.effects.may_affect(Effect::MayExit, node));
-    allowing.all(|fault| Impact::of(fault) == Some(Impact::DiskRefuses))
+    allowing.all(|fault| ordeal_campaign::impact(fault) == Some(Impact::DiskRefuses))
 }
 
 /// Describes each crash anew, with the line of its node's log that best tells the cause, and notes the last errors of

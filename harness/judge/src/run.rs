@@ -1,13 +1,12 @@
 //! Judges a run directory: the workload's checkers, those for every run, the nodes' logs and whether the run reached
 //! its end.
 
-use ordeal_campaign::KnownCause;
 use ordeal_checkers::linearizability::Budget;
 use ordeal_checkers::{Crashes, Faults, Outage, UnknownOperations};
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::{
-    Anomaly, Checker, Finding, History, Judgement, Limits, NodeNames, Plan, Timeline, Topology, URL_TARGET,
-    Verdict, Workload, suite,
+    Anomaly, Checker, Finding, History, Judgement, KnownCause, Limits, NodeNames, Plan, Timeline, Topology,
+    URL_TARGET, Verdict, Workload, suite,
 };
 use ordeal_formats::{ReadError, Reader};
 use ordeal_report::{Judged, LogLine};

@@ -6,11 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use ordeal_campaign::general_line;
 use ordeal_core::sorting::sort_by_key;
 use ordeal_core::text::count;
 use ordeal_core::{
     ErrorKind, Event, EventKind, Finding, History, Key, Limits, Plan, Process, Verdict, Workload,
+    general_line,
 };
 use ordeal_runner::RunDir;
 

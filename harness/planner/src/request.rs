@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use ordeal_core::{BrokenPair, DiskModel, Plan};
+use ordeal_core::{BrokenPair, DiskModel, KnownCause, Plan, Symptom, URL_TARGET};
 
 /// The settings of a run. Each is described at the flag of `ordeal run` with the same name. What is left out comes from
 /// the stored plan, the manifest or Ordeal's defaults.
@@ -21,7 +21,10 @@ pub struct RunRequest {
     pub suite_setup: Option<String>,
     pub suite_refusals: Vec<String>,
     pub requests: Option<PathBuf>,
-    pub known: Vec<String>,
+    pub known: Vec<KnownCause>,
+    pub known_to_campaign: Vec<KnownCause>,
+    /// The violations of the run that `--again` names.
+    pub asked: Option<Vec<Symptom>>,
     /// What `--again` has read from its run.
     pub again: Option<Vec<BrokenPair>>,
     /// What `--again` has made of the plan in the file `plan`.
@@ -68,6 +71,16 @@ pub struct RunRequest {
     pub promise: Vec<String>,
     pub check: Vec<String>,
     pub speed: Option<u32>,
+}
+
+impl RunRequest {
+    /// Makes the service at this URL the target, if there is one.
+    pub fn use_running_service(&mut self, url: Option<&str>) {
+        if let Some(url) = url {
+            self.target = Some(URL_TARGET.to_owned());
+            self.options.push(format!("{URL_TARGET}={url}"));
+        }
+    }
 }
 
 /// A number of clients.

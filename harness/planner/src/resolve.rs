@@ -81,7 +81,6 @@ fn resolve_with(request: &RunRequest, may_join: bool) -> Result<Resolved, PlanEr
     }
     notes.extend(requests::warnings(&plan, &*workload));
     check_promise(&*workload, &plan.promise)?;
-    settings::check_known(&plan, &*workload)?;
     let manifest = system.manifest().cloned();
     let named_disk = plan.settings.disk.or(manifest.as_ref().and_then(disk_of));
     let has_named_keys = request.keys.is_some() || manifest.is_some() && system.defaults().keys.is_some();

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ordeal_campaign::KnownCause;
 use ordeal_core::{Availability, CheckTime, Derived, Plan, SettingError, Settings, Workload};
 use ordeal_targets::manifest::Defaults;
 
@@ -53,6 +52,8 @@ pub(crate) fn apply(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanErr
     plan.seed = request.seed.unwrap_or(plan.seed);
     request.check.iter().try_for_each(|text| add_check(plan, text))?;
     request.known.iter().for_each(|cause| plan.settings.known.get_or_insert_default().push(cause.clone()));
+    plan.settings.known_to_campaign = Some(request.known_to_campaign.clone()).filter(|it| !it.is_empty());
+    plan.settings.asked = request.asked.clone().or(plan.settings.asked.take());
     apply_promises(plan, request)?;
     let duration_ms = ms(request.duration, plan.duration_ms);
     cut_short(plan, duration_ms);
@@ -133,14 +134,6 @@ pub fn check_promise(workload: &dyn Workload, promise: &BTreeMap<String, String>
         (known.check)(value).map_err(|expected| SettingError { name: name.clone(), expected })?;
     }
     ordeal_workloads::contradiction(workload.name(), promise).map_or(Ok(()), invalid)
-}
-
-/// Checks the form of each known violation, from wherever it comes.
-pub(crate) fn check_known(plan: &Plan, workload: &dyn Workload) -> Result<(), PlanError> {
-    for text in plan.settings.known.iter().flatten().chain(&workload.properties(plan).known) {
-        text.parse::<KnownCause>().or_else(|error| invalid(format!("--known '{text}': {error}")))?;
-    }
-    Ok(())
 }
 
 /// Parses texts of the form `NAME=VALUE`.

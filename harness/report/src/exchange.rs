@@ -220,7 +220,10 @@ mod tests {
         let alone = text(record("due"), record("paid"), Focus::default(), 60);
         assert_eq!(alone, r#"POST /trades/t1 {state: "due", a: 0, …} → {state: "paid"}"#);
         let map = Value::from_iter((0..20).map(|nth| (format!("a{nth}"), 0)));
-        assert_eq!(text(Value::Null, map.clone(), Focus::default(), 60), "POST /trades/t1 → {20 items}");
+        assert_eq!(
+            text(Value::Null, map.clone(), Focus::default(), 60),
+            "POST /trades/t1 → {a0: 0, a1: 0, and 18 more}"
+        );
         let focus = Focus { ids: &["a3", "a7"], text: "a3 paid a7" };
         assert_eq!(
             text(json!({ "ids": [1, 2, 3, 4, 5] }), json!({ "of": map }), focus, 80),

@@ -22,6 +22,8 @@ const FIELD_CHARS_MAX: usize = 160;
 /// The most characters of a list in a request that is written out.
 const SENT_LIST_CHARS_MAX: usize = 80;
 /// The field that only tells a request from its retries.
+/// So many entries are shown of a map in which nothing is looked for.
+const MAP_ENTRIES: usize = 2;
 const REQUEST_ID: &str = "request_id";
 
 /// What the reader looks for in an operation.
@@ -340,7 +342,11 @@ fn written(value: &Value, focus: Focus<'_>) -> String {
             let fields = ranked(value, focus).into_iter().map(|it| format!("{}: {}", it.path, it.text));
             format!("{{{}}}", Vec::from_iter(fields).join(", "))
         }
-        Value::Object(map) if !map.is_empty() => format!("{{{} items}}", map.len()),
+        Value::Object(map) if !map.is_empty() => {
+            let first =
+                map.iter().take(MAP_ENTRIES).map(|(id, item)| format!("{id}: {}, ", written(item, focus)));
+            format!("{{{}and {} more}}", String::from_iter(first), map.len() - MAP_ENTRIES)
+        }
         other => other.to_string(),
     }
 }

@@ -130,7 +130,7 @@ with_shared_keys! {
         /// A `.http` file with the requests of a service.
         requests: Option<PathBuf>,
         /// The violations that do not fail a run, as `--known` names them.
-        pub known: Option<Vec<String>>,
+        pub known: Option<Vec<ordeal_core::KnownCause>>,
         /// The default number of nodes.
         #[serde(default = "usual_nodes")]
         pub nodes: usize,

@@ -31,6 +31,7 @@ use self::live::client::RequestClient;
 use self::live::rounds::Run;
 use self::live::session::Session;
 use self::terms::Terms;
+pub use self::terms::is_race;
 use self::trial::Invocation;
 use crate::registry::Entry;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ordeal_core::{BrokenPair, FaultStep, INTERRUPTED_WRITES_STAGE, Plan, URL_TARGET};
+use ordeal_core::{BrokenPair, FaultStep, INTERRUPTED_WRITES_STAGE, KnownCause, Plan, Symptom, URL_TARGET};
 
 use super::file::{Kind, RequestFile};
 use super::judge::{FAILED_REQUEST, RULES};
@@ -27,8 +27,8 @@ pub(super) struct Terms {
     pub(super) known: Vec<[usize; 2]>,
     /// The pairs of which it only accepts that their requests fail.
     pub(super) failing: Vec<[usize; 2]>,
-    /// Its other causes, such as `lost-write`. The judge of the run accepts those.
-    pub(super) accepted: Vec<String>,
+    /// Its other causes, such as `lost-write`. The judge of the run accepts those, or else its campaign.
+    pub(super) accepted: Vec<KnownCause>,
     /// With `--again`, the broken pairs, each with the timed and the steered races that it needs.
     pub(super) again: BTreeMap<[usize; 2], Needed>,
     /// Whether `--again` also tries faults. Any pair may have met those, so all race.
@@ -54,6 +54,12 @@ impl Terms {
         !self.again.is_empty() && !self.has_tries
     }
 
+    /// Whether a violation with this name and pair of requests may turn out not to fail the test.
+    pub(super) fn may_accept(&self, anomaly: &str, pair: Option<String>) -> bool {
+        let symptom = Symptom { anomaly: anomaly.to_owned(), fatal_line: pair };
+        self.accepted.iter().any(|cause| cause.may_cover(&symptom))
+    }
+
     /// Each pair of `--known` is written as a verdict prints it, with or without its anomaly.
     pub(super) fn of(plan: &Plan, file: &RequestFile) -> Result<Self, String> {
         let steers = plan.settings.steers == Some(true);
@@ -69,24 +75,30 @@ impl Terms {
             url: plan.options.get(URL_TARGET).filter(|_| plan.target == URL_TARGET).cloned(),
             ..Terms::default()
         };
-        for text in plan.settings.known.iter().flatten().chain(&file.known) {
-            let (anomaly, names) = text.rsplit_once(':').unwrap_or(("", text));
-            let is_own = RULES.all().any(|rule| rule.anomalies.contains(&anomaly.trim()));
-            if !(is_own || anomaly.is_empty() && names.contains(" with ")) {
-                terms.accepted.push(text.clone());
+        terms.accepted.extend(plan.settings.known_to_campaign.iter().flatten().cloned());
+        for cause in plan.settings.accepted(&file.known) {
+            if !is_race(cause) {
+                terms.accepted.push(cause.clone());
                 continue;
             }
-            let pair = parse_pair(file, names).ok_or_else(|| {
+            let pair = pair_of(file, cause).ok_or_else(|| {
                 format!(
-                    "--known '{text}': expected two requests of {} that race, as in 'pay with cancel'",
+                    "--known '{cause}': expected two requests of {} that race, as in 'pay with cancel'",
                     file.name
                 )
             })?;
-            if anomaly.trim() == FAILED_REQUEST { terms.failing.push(pair) } else { terms.known.push(pair) }
+            if cause.anomaly() == Some(FAILED_REQUEST) {
+                terms.failing.push(pair)
+            } else {
+                terms.known.push(pair)
+            }
         }
         for BrokenPair { pair, tries, is_steered } in plan.settings.again.iter().flatten() {
             let gone = || format!("--again: {pair} no longer race in {}", file.name);
-            let needed = terms.again.entry(parse_pair(file, pair).ok_or_else(gone)?).or_default();
+            let needed = terms
+                .again
+                .entry(pair.parse().ok().and_then(|it| pair_of(file, &it)).ok_or_else(gone)?)
+                .or_default();
             let count = if *is_steered { &mut needed.steered } else { &mut needed.timed };
             *count = (*count).max(*tries as usize);
         }
@@ -95,9 +107,14 @@ impl Terms {
     }
 }
 
-fn parse_pair(file: &RequestFile, text: &str) -> Option<[usize; 2]> {
-    let (first, second) = text.split_once(" with ")?;
-    let [first, second] = [first, second].map(|name| file.find(name.trim_matches([' ', '`'])));
+/// Whether a known cause names a race. A file of requests judges those itself.
+pub fn is_race(cause: &KnownCause) -> bool {
+    let is_own = |anomaly: &str| RULES.all().any(|rule| rule.anomalies.contains(&anomaly));
+    cause.anomaly().is_none_or(|anomaly| is_own(anomaly) && cause.has_line())
+}
+
+fn pair_of(file: &RequestFile, cause: &KnownCause) -> Option<[usize; 2]> {
+    let [first, second] = cause.pair()?.map(|name| file.find(name));
     let pair = [first?.min(second?), first?.max(second?)];
     let is_setup_twice = pair[0] == pair[1] && file.requests[pair[0]].kind == Kind::Setup;
     (is_setup_twice || file.pairs().contains(&pair)).then_some(pair)

@@ -164,7 +164,8 @@ impl Analysis {
                 let finding = finding(Verdict::Invalid, summary)
                     .with("anomalies_direct", direct)
                     .with("cycles", found - direct);
-                Finding { anomalies, ..finding }
+                let has_skipped = direct > 0 && level.visibility() < Visibility::Serial;
+                Finding { anomalies, skipped_search: has_skipped.then_some("cycles"), ..finding }
             }
             LevelResult::Holds | LevelResult::Unclear(_) | LevelResult::GaveUp(_) => finding(
                 Verdict::Valid,

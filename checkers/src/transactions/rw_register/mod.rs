@@ -200,6 +200,7 @@ impl RwRegister {
                 let mut finding = conclude(Verdict::Invalid, summary);
                 if direct > 0 {
                     finding = finding.with("anomalies_direct", direct);
+                    finding.skipped_search = Some("cycles");
                 }
                 Finding { anomalies, ..finding }
             }

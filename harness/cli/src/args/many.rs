@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use ordeal_campaign::{KnownCause, Shard};
+use ordeal_campaign::Shard;
+use ordeal_core::KnownCause;
 use ordeal_engine::campaign::shard;
 
 use super::Summaries;

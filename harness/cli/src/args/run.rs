@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use ordeal_campaign::Order;
-use ordeal_core::{DiskModel, URL_TARGET};
+use ordeal_core::{DiskModel, KnownCause};
 use ordeal_engine::RunFiles;
 use ordeal_engine::run::{EarlyStop, RunOptions, read_order};
 use ordeal_planner::{Concurrency, KEYS_MAX, NODES_MAX, RunRequest, Upgrade};
@@ -52,7 +52,10 @@ pub(crate) struct RunArgs {
     /// A violation that does not make the run fail: ANOMALY, 'ANOMALY after EFFECT', 'ANOMALY: FATAL LINE', or two requests
     /// as in 'pay with cancel'; may be repeated
     #[arg(long, value_name = "CAUSE", hide_short_help = true)]
-    pub(crate) known: Vec<String>,
+    pub(crate) known: Vec<KnownCause>,
+    /// A violation that the campaign of this run accepts
+    #[arg(long, hide = true)]
+    pub(crate) known_to_campaign: Vec<KnownCause>,
     /// The faults to inject, e.g. `partition, kill`, `clock`, `all` or `none`, to which the stages are then limited, or a script like `partition(primary,
     /// one-way) every 5s for 2s; kill(n1) at 12s` (see `ordeal list faults`) [default: those of the manifest or
     /// workload, else partition, kill, pause]
@@ -232,11 +235,9 @@ impl RunArgs {
         request.load = self.load.clone();
         request.requests = self.requests.clone();
         request.known = self.known.clone();
+        request.known_to_campaign = self.known_to_campaign.clone();
         request.stores = self.store.clone();
-        if let Some(url) = &self.url {
-            request.target = Some(URL_TARGET.to_owned());
-            request.options.push(format!("{URL_TARGET}={url}"));
-        }
+        request.use_running_service(self.url.as_deref());
         request.faults = self.faults.clone();
         request.stages =
             self.stages.as_ref().map(|names| names.iter().map(|name| name.trim().to_owned()).collect());

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use ordeal_commands::rehearsal::logs;
 use ordeal_commands::tryout::{KEY_RANGE, KEYS, Tried, Tryout};
-use ordeal_core::{ClusterSpec, Plan, Primary, Target, URL_TARGET, Workload, names};
+use ordeal_core::{ClusterSpec, Plan, Primary, Target, Workload, names};
 use ordeal_engine::run::{resolve, signals};
 use ordeal_engine::{Error, Exit};
 use ordeal_planner::{Resolved, RunRequest, Scratch, record_options, record_roles, requests_of, workload_of};
@@ -174,10 +174,7 @@ fn resolved(args: &TargetCheckArgs, workload: Option<&str>) -> anyhow::Result<Re
     (request.faults, request.seed) = (Some("none".to_owned()), Some(1));
     (request.options, request.binary) = (args.options.clone(), args.binary.clone());
     request.without = args.without.services.clone();
-    if let Some(url) = &args.url {
-        request.target = Some(URL_TARGET.to_owned());
-        request.options.push(format!("{URL_TARGET}={url}"));
-    }
+    request.use_running_service(args.url.as_deref());
     match workload.filter(|_| args.requests.is_none()) {
         // A system without clients is only started. Its plan needs a load, which is not run.
         Some(Plan::COMMAND) => request.load = Some("true".to_owned()),

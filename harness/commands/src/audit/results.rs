@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use ordeal_campaign::Shard;
 use ordeal_campaign::audit::{self, Outcome, Row};
-use ordeal_campaign::{KnownCause, Shard, Symptom};
-use ordeal_core::Verdict;
+use ordeal_core::{KnownCause, Symptom, Verdict};
 use ordeal_engine::campaign::kind::Kind;
 use ordeal_engine::campaign::report::{Finding, Report, Signature};
 use ordeal_engine::campaign::results::{Format, Header, Results};

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::{Shard, Symptom};
+use ordeal_campaign::Shard;
+use ordeal_core::Symptom;
 use ordeal_core::sorting::sort_by_key;
 use ordeal_engine::campaign::groups::Groups;
 use ordeal_engine::campaign::kind::Kind;

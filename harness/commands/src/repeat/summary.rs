@@ -3,10 +3,10 @@
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::{Symptom, median};
+use ordeal_campaign::median;
 use ordeal_core::stored::RULES_UNRECORDED;
 use ordeal_core::text::thousands;
-use ordeal_core::{Share, Verdict};
+use ordeal_core::{Share, Symptom, Verdict};
 use ordeal_engine::campaign::report::{Finding, Report, link};
 use ordeal_engine::campaign::results::{Format, Results};
 use ordeal_engine::error::Result;

@@ -4,7 +4,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use ordeal_campaign::{Symptom, general_line};
+use ordeal_core::{Symptom, general_line};
 use serde::{Deserialize, Serialize};
 
 /// The anomaly of a command or a start that does not end.

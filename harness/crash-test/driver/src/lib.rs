@@ -61,7 +61,7 @@ pub fn crash_test(engine: &Engine, request: &CrashTestRequest) -> Result<CrashTe
     }
     let mut request = request.clone();
     let of_manifest = target.iter().flat_map(|it| it.plan.settings.known.iter().flatten());
-    request.options.known.extend(of_manifest.filter_map(|text| text.parse().ok()));
+    request.options.known.extend(of_manifest.cloned());
     run_campaign(engine, &request, target.as_ref())
 }
 

@@ -12,9 +12,9 @@ pub(crate) mod status;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::{KnownCause, Shard, general_line};
-use ordeal_core::DiskModel;
+use ordeal_campaign::Shard;
 use ordeal_core::text::thousands;
+use ordeal_core::{DiskModel, KnownCause, general_line};
 use ordeal_crash_test_decisions::{Cause, CrashKind, StateResult, SubjectKind, TrialResult, TrialSymptom};
 use ordeal_engine::campaign::kind::Kind;
 use ordeal_engine::campaign::results::{Format, Header};

@@ -2,7 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::{KEPT_RUNS, Symptom};
+use ordeal_campaign::KEPT_RUNS;
+use ordeal_core::Symptom;
 use ordeal_report::{Section, count};
 
 use super::kept::broken_rule;

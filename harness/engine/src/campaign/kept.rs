@@ -2,8 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::Symptom;
-use ordeal_core::{History, Judgement, Plan, Totals, VerdictFile};
+use ordeal_core::{History, Judgement, Plan, Symptom, Totals, VerdictFile};
 use ordeal_judge::fatal_line;
 use ordeal_report::{Judged, ListedRule, RuleList};
 use ordeal_runner::RunDir;

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use ordeal_campaign::{Impact, KnownCause, Symptom};
 use ordeal_core::rules::{RuleOutcome, RuleResult, UsualCause};
 use ordeal_core::sorting::sort_by_number;
+use ordeal_core::{Impact, KnownCause, Symptom};
 use ordeal_os::secrets::mask;
 use ordeal_report::{CampaignPage, Case, Example, ListedRule, RuleList, RunRow, Section, count, shell_word};
 

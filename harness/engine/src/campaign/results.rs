@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::{KnownCause, Shard};
+use ordeal_campaign::Shard;
+use ordeal_core::KnownCause;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::{Moment, Symptom};
-use ordeal_core::{Anomaly, EventKind, Finding, HarnessEvent, Judgement, Phase, RunEvent, Verdict};
+use ordeal_campaign::Moment;
+use ordeal_core::{Anomaly, EventKind, Finding, HarnessEvent, Judgement, Phase, RunEvent, Symptom, Verdict};
 use ordeal_judge::fatal_line;
 use ordeal_os::{beneath, tail};
 use ordeal_planner::workload_of_run;

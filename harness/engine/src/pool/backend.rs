@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::Path;
 
-use ordeal_campaign::{Impact, Symptom};
+use ordeal_core::{Impact, Symptom};
 use serde::{Deserialize, Serialize};
 
 use crate::error::Result;

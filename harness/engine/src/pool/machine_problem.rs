@@ -3,8 +3,7 @@
 use std::path::Path;
 
 use nix::sys::signal::Signal;
-use ordeal_campaign::Impact;
-use ordeal_core::HarnessEvent;
+use ordeal_core::{HarnessEvent, Impact};
 use ordeal_runner::{RunDir, disk_full, free_bytes, names_full_disk};
 
 use crate::files::saved;

@@ -1,11 +1,12 @@
 //! The backend whose case is a whole `ordeal run`.
 
 use std::borrow::Borrow;
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::{Impact, Order, Symptom};
-use ordeal_core::{Plan, Timeline, Verdict};
+use ordeal_campaign::{Order, impacts_until};
+use ordeal_core::{KnownCause, Plan, Symptom, Timeline, Verdict};
 use ordeal_judge::SkipFinalReads;
 use ordeal_planner::RunRequest;
 use ordeal_runner::RunDir;
@@ -46,6 +47,12 @@ impl Run {
         if keeps {
             self.arguments.push("--keep-data".into());
         }
+        self
+    }
+
+    /// The run goes on after the races among these violations, which its campaign accepts.
+    pub fn knowing(mut self, known: &BTreeSet<KnownCause>) -> Self {
+        self.arguments.extend(known.iter().map(|cause| format!("--known-to-campaign={cause}").into()));
         self
     }
 
@@ -122,9 +129,8 @@ pub fn failures(run: &RunOutcome, out: &Path) -> Vec<Failure> {
     let failure = |symptom: Symptom| {
         let detection = detections.get(&symptom.anomaly);
         let detected_ns = detection.map_or(u64::MAX, |detection| detection.time_ns);
-        let earlier = injections.iter().filter(|fault| fault.proved && fault.from_ns <= detected_ns);
         Failure {
-            impacts: earlier.filter_map(Impact::of).collect(),
+            impacts: impacts_until(&injections, detected_ns),
             message: run.violation(&symptom).map(|anomaly| anomaly.message.to_string()).unwrap_or_default(),
             after_s: detection.map(|detection| detection.after_s),
             symptom,

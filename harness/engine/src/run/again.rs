@@ -59,8 +59,10 @@ pub fn request(run: &Path, request: RunRequest) -> Result<RunRequest> {
     }
     let mut pairs = Vec::new();
     let mut others = Vec::new();
+    let mut asked = BTreeSet::new();
     for finding in judgement.findings.iter().filter(|finding| finding.verdict == Verdict::Invalid) {
         for anomaly in &finding.anomalies {
+            asked.insert(ordeal_judge::symptom(anomaly));
             match broken_pair(anomaly) {
                 Some(pair) => pairs.push(pair),
                 None => others.push(Violation { anomaly, is_of_probe: finding.checker == PROBES }),
@@ -68,7 +70,7 @@ pub fn request(run: &Path, request: RunRequest) -> Result<RunRequest> {
         }
     }
     let again = Some(pairs).filter(|pairs| !pairs.is_empty());
-    let request = RunRequest { plan: Some(dir.plan()), again, ..request };
+    let request = RunRequest { plan: Some(dir.plan()), again, asked: Some(Vec::from_iter(asked)), ..request };
     if request.again.is_some() && others.is_empty() {
         let duration = request.duration.or(Some(RACES_LOAD));
         return Ok(RunRequest { faults: Some("none".to_owned()), duration, ..request });

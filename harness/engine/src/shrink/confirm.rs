@@ -2,8 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use ordeal_campaign::Symptom;
-use ordeal_core::{Confirmation, Plan, Recurrence, Share, Threshold};
+use ordeal_core::{Confirmation, Plan, Recurrence, Share, Symptom, Threshold};
 use ordeal_judge::SkipFinalReads;
 
 use crate::error::Result;

@@ -3,8 +3,8 @@
 use std::collections::{HashMap, VecDeque};
 use std::path::Path;
 
-use ordeal_campaign::{Candidate, Moment, Outcome, Symptom};
-use ordeal_core::Plan;
+use ordeal_campaign::{Candidate, Moment, Outcome};
+use ordeal_core::{Plan, Symptom};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

@@ -4,7 +4,8 @@ use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ordeal_campaign::{Candidate, Moment, Next, Outcome, Shrinker, Symptom, Trial};
+use ordeal_campaign::{Candidate, Moment, Next, Outcome, Shrinker, Trial};
+use ordeal_core::Symptom;
 use ordeal_judge::SkipFinalReads;
 
 use super::outcomes::{Entry, Origin, Recalled, SHRINK_FOLDER};

@@ -7,11 +7,11 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{DiskModel, Effect};
+use ordeal_core::{DiskModel, Effect, Impact, Symptom};
 use serde::{Deserialize, Serialize};
 
 use crate::Example;
-use ordeal_campaign::{Impact, KEPT_RUNS, Symptom};
+use ordeal_campaign::KEPT_RUNS;
 
 /// The most fatal lines of one anomaly that are told apart.
 const LINES_MAX: usize = 10;

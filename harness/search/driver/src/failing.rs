@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ordeal_campaign::{Impact, Symptom};
 use ordeal_core::sorting::sort_by_key;
-use ordeal_core::{Anomaly, Finding, Judgement, Plan, Verdict, finding_names};
+use ordeal_core::{Anomaly, Finding, Impact, Judgement, Plan, Symptom, Verdict, finding_names};
 use ordeal_engine::files::outcome::{Detection, RunOutcome};
 use ordeal_judge::fatal_line;
 use ordeal_search_decisions::{Example, Variant};

@@ -5,9 +5,8 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
-use ordeal_campaign::Impact;
 use ordeal_core::{
-    CallSequence, EventKind, FaultFields, HarnessEvent, Injection, InjectionId, Marks, Phase, Reach,
+    CallSequence, EventKind, FaultFields, HarnessEvent, Impact, Injection, InjectionId, Marks, Phase, Reach,
     RunEvent, Timeline, TrialPart,
 };
 use ordeal_engine::files::saved;
@@ -76,7 +75,10 @@ impl Observed {
             settle_ns: settled_ns.saturating_sub(began_ns(Phase::Settle)),
             faults: proved.iter().map(|fault| fault.fault.clone()).collect(),
             steps: proved.len() as u64,
-            impacts: proved.iter().filter_map(|fault| Some((fault.from_ns, Impact::of(fault)?))).collect(),
+            impacts: proved
+                .iter()
+                .filter_map(|fault| Some((fault.from_ns, ordeal_campaign::impact(fault)?)))
+                .collect(),
             load_ns: began_ns(Phase::Load)..began_ns(Phase::Heal),
             ..Observed::default()
         };

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use ordeal_campaign::{KEPT_RUNS, KnownCause, Shard};
-use ordeal_core::{DiskModel, TestablePromise};
+use ordeal_campaign::{KEPT_RUNS, Shard};
+use ordeal_core::{DiskModel, KnownCause, TestablePromise};
 use ordeal_crash_test::CrashResults;
 use ordeal_engine::campaign::report::Signature;
 use ordeal_engine::campaign::rules::RuleTally;

@@ -140,7 +140,7 @@ impl Stage for RunStage<'_, '_> {
         };
         let Some(run) = run else { return Ok(None) };
         let out = self.search.campaign.place(run.planned.plan.seed.to_string());
-        let mut backend = run.backend();
+        let mut backend = run.backend().knowing(&self.search.campaign.results.explored.known);
         if let Some(dir) = &self.search.saved_dir {
             backend = backend.with_saved_dir(dir.path());
         }

@@ -82,7 +82,7 @@ pub(in crate::requests) struct RequestFile {
     pub(in crate::requests) settle_ms: u64,
     /// The violations that it accepts, as `--known` names them.
     #[serde(default)]
-    pub(in crate::requests) known: Vec<String>,
+    pub(in crate::requests) known: Vec<ordeal_core::KnownCause>,
     /// What of the file is skipped.
     #[serde(default)]
     pub(in crate::requests) notes: Vec<String>,

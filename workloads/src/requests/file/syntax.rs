@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use hyper::header::HeaderName;
-use ordeal_core::{arguments, names};
+use ordeal_core::{KnownCause, arguments, names};
 use ordeal_os::text::invisible;
 
 use super::input::{Files, Flaw, Line};
@@ -105,7 +105,7 @@ pub(super) struct Source {
     /// The lines of the scripts that do more than Ordeal understands.
     pub(super) skipped_scripts: Vec<usize>,
     pub(super) settle_ms: u64,
-    pub(super) known: Vec<String>,
+    pub(super) known: Vec<KnownCause>,
     pub(super) environment: Option<String>,
     /// What applies to all requests.
     headers: Vec<(String, String)>,
@@ -230,7 +230,10 @@ impl Source {
         let value = value.trim_start_matches(|c: char| c.is_whitespace() || c == '=');
         match name {
             "header" => self.headers.push(header(value)?),
-            "known" => self.known.push(value.trim().trim_matches('\'').to_owned()),
+            "known" => {
+                let cause = value.trim().trim_matches('\'').parse();
+                self.known.push(cause.map_err(|error| format!("`@known`: {error}"))?);
+            }
             "environment" => self.environment = Some(value.to_owned()),
             "settle" => {
                 let ms =

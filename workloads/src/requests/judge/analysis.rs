@@ -18,6 +18,7 @@ use super::rules::anomaly_name;
 use super::spec::{REPLAYS_OF_DISTURBED, Sample, Specification};
 use super::suspect::{Flaw, Suspect, Symptom};
 use super::tries::{Retried, Tries};
+use super::words;
 use crate::requests::file::Kind;
 use crate::requests::terms::Terms;
 use crate::requests::trial::{Exchange, Purpose, Sequence, Trial, Trials};
@@ -228,7 +229,11 @@ impl<'t> Analysis<'t> {
 
     /// Whether a race is confirmed, and `--known` cannot accept it.
     pub(in crate::requests) fn has_failed(&self) -> bool {
-        self.terms.accepted.is_empty() && self.retried.iter().any(|it| it.proof.is_some())
+        self.retried.iter().any(|it| it.proof.is_some() && !self.may_accept(self.suspects[it.example].kind()))
+    }
+
+    fn may_accept(&self, (flaw, pair): (Flaw, Option<[usize; 2]>)) -> bool {
+        self.terms.may_accept(anomaly_name(flaw), pair.map(|pair| words::pair(self.spec.file, pair)))
     }
 
     /// Whether the service is a specification of itself, so that further races can be judged.
@@ -242,7 +247,7 @@ impl<'t> Analysis<'t> {
     }
 
     fn is_known(&self, flaw: Flaw) -> bool {
-        self.terms.accepted.iter().any(|it| it == anomaly_name(flaw))
+        self.terms.accepted.iter().any(|it| it.to_string() == anomaly_name(flaw))
     }
 
     /// Whether no mask is left to learn that would explain it.
@@ -318,7 +323,7 @@ impl<'t> Analysis<'t> {
         };
         // A race that may be accepted must not hide what its keys have lost afterwards.
         let may_be_hidden = |it: &Suspect<'_>| {
-            !self.terms.accepted.is_empty()
+            confirmed.iter().any(|kind| self.may_accept(*kind))
                 && !it.may_recur(self.terms.has_faults)
                 && it.is_late
                 && !it.case.early.is_empty()

@@ -126,7 +126,8 @@ impl<'t> Report<'_, 't> {
         anomalies.extend(self.limits.iter().filter_map(|tally| self.passed_limit(tally)));
         anomalies.extend(self.broken_request());
         // A run that has found a bug does not go on until each pair has raced enough.
-        let has_failed = !anomalies.is_empty() && self.analysis.terms.accepted.is_empty();
+        let has_failed =
+            anomalies.iter().any(|it| !self.analysis.terms.may_accept(&it.name, it.known_as.clone()));
         let doubt = doubt.filter(|it| !has_failed || !matches!(it, Doubt::FewRaces(_)));
         let doubt = doubt.map(|doubt| doubt.describe(self.analysis));
         let mut notes = self.notes();

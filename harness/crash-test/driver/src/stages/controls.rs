@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use ordeal_campaign::general_line;
-use ordeal_core::DiskModel;
+use ordeal_core::{DiskModel, general_line};
 use ordeal_crash_test_decisions::{Crash, CrashState, Loss, MachineSharing, TrialResult};
 use ordeal_engine::error::Result;
 use ordeal_engine::pool::Engine;

@@ -2,8 +2,7 @@
 
 use std::path::Path;
 
-use ordeal_campaign::{Impact, general_line};
-use ordeal_core::{Effect, Fate, names};
+use ordeal_core::{Effect, Fate, Impact, general_line, names};
 use ordeal_crash_test_decisions::{Cause, CrashKind, DrawingRow, Exposure, TrialSymptom};
 use ordeal_engine::campaign::kept::broken_rule;
 use ordeal_engine::campaign::report::{Finding, Signature, link};

@@ -18,8 +18,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ordeal_campaign::{Symptom, general_line};
-use ordeal_core::TimeLimit;
+use ordeal_core::{Symptom, TimeLimit, general_line};
 use ordeal_crash_test_decisions::{TrialResult, TrialSymptom, recovery_class};
 use ordeal_engine::error::{Context, Error, Result, unusable, usage};
 use ordeal_engine::event::Events;

@@ -2,8 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use ordeal_campaign::Symptom;
-use ordeal_core::{ActionPart, EventKind, InjectionId, names, writes_fresh_key};
+use ordeal_core::{ActionPart, EventKind, InjectionId, Symptom, names, writes_fresh_key};
 use ordeal_crash_test_decisions::CatchUp;
 use ordeal_runner::{CaughtUp, LiveCluster, Recovery, Refusal, RunConfig, RunError, Stage, Start};
 

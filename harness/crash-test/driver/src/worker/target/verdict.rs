@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use ordeal_campaign::{Symptom, general_line};
-use ordeal_core::{Anomaly, Judgement, Workload};
+use ordeal_core::{Anomaly, Judgement, Symptom, Workload, general_line};
 use ordeal_crash_test_decisions::{TrialResult, TrialSymptom};
 use ordeal_engine::campaign::rules::RuleTally;
 use ordeal_engine::error::Result;

@@ -1,18 +1,19 @@
-//! Causes of violations that the user has named as known, so that a search fails only for others.
+//! Causes of violations that the user has named as known, so that a test fails only for others.
 
 use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
-use ordeal_core::Effect;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use crate::Effect;
 use crate::fatal_line::general_line;
 use crate::symptom::{Impact, Symptom};
 
 /// `ANOMALY`, `ANOMALY after IMPACT` or `ANOMALY: FATAL LINE`. A pair of requests, `A with B`, may stand for the line or
 /// for the whole.
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(inline))]
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct KnownCause {
@@ -55,10 +56,11 @@ fn nameable(anomaly: &str) -> String {
 }
 
 /// The names in `A with B`, sorted and without their quotes.
-fn pair_in(text: &str) -> Option<BTreeSet<&str>> {
+fn pair_in(text: &str) -> Option<[&str; 2]> {
     let (first, second) = text.split_once(" with ")?;
-    let names = [first, second].map(|name| name.trim_matches([' ', '`']));
-    names.iter().all(|name| !name.contains(' ')).then(|| names.into())
+    let mut names = [first, second].map(|name| name.trim_matches([' ', '`']));
+    names.sort_unstable();
+    names.iter().all(|name| !name.contains(' ')).then_some(names)
 }
 
 impl fmt::Display for KnownCauseError {
@@ -72,7 +74,7 @@ impl fmt::Display for KnownCauseError {
                 write!(out, "there is no effect `{word}`; there are {}", names.join(", "))?;
             }
         }
-        out.write_str(". The result of a campaign has the text for each violation")
+        out.write_str(". A verdict has the text for each violation")
     }
 }
 
@@ -98,13 +100,24 @@ impl KnownCause {
         has_anomaly && self.matches_line(symptom) && self.matches_impact(impacts)
     }
 
-    /// Whether it names two requests, alone or after such an anomaly.
-    pub fn is_pair_with(&self, is_of_races: impl Fn(&str) -> bool) -> bool {
-        self.pair().is_some() && (self.line.is_none() || is_of_races(&self.anomaly))
+    /// Whether it covers runs with this symptom after the right faults.
+    pub fn may_cover(&self, symptom: &Symptom) -> bool {
+        self.covers(symptom, &Impact::all().collect())
     }
 
-    fn pair(&self) -> Option<BTreeSet<&str>> {
+    /// The anomaly that it names; `None` if it is only a pair of requests.
+    pub fn anomaly(&self) -> Option<&str> {
+        if self.line.is_none() && self.pair().is_some() { None } else { Some(&self.anomaly) }
+    }
+
+    /// The names of its two requests, if it has that form.
+    pub fn pair(&self) -> Option<[&str; 2]> {
         pair_in(self.line.as_ref().unwrap_or(&self.anomaly))
+    }
+
+    /// Whether it has a text after its anomaly.
+    pub fn has_line(&self) -> bool {
+        self.line.is_some()
     }
 
     fn matches_line(&self, symptom: &Symptom) -> bool {

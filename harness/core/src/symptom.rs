@@ -2,12 +2,9 @@
 
 use std::fmt;
 
-use ordeal_core::{Effect, Injection};
-use ordeal_nemesis::{Group, Registry};
 use serde::{Deserialize, Serialize};
 
-/// So many of the first runs with a symptom are kept.
-pub const KEPT_RUNS: usize = 3;
+use crate::Effect;
 
 /// What a fault does, as far as that tells bugs apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -24,7 +21,7 @@ pub enum Impact {
 
 impl Impact {
     /// The effects that count, the main ones first.
-    const EFFECTS: [Effect; 12] = {
+    pub const EFFECTS: [Effect; 12] = {
         use Effect::*;
         [
             DataDamaged,
@@ -46,17 +43,6 @@ impl Impact {
         [Impact::UnsyncedLost, Impact::DiskRefuses].into_iter().chain(Impact::EFFECTS.map(Impact::Other))
     }
 
-    /// The main impact of an injection.
-    pub fn of(fault: &Injection) -> Option<Impact> {
-        use Effect::{Starved, Stopped};
-        let effect = Impact::EFFECTS.into_iter().find(|effect| fault.effects.has(*effect))?;
-        Some(match (effect, Registry::BUILT_IN.spec(&fault.fault).group) {
-            (Stopped, _) if Registry::BUILT_IN.has_cut_power(fault) => Impact::UnsyncedLost,
-            (Starved, Group::Disk) => Impact::DiskRefuses,
-            _ => Impact::Other(effect),
-        })
-    }
-
     /// Whether it concerns what is on a disk.
     pub fn is_of_disk(self) -> bool {
         matches!(self, Impact::UnsyncedLost | Impact::DiskRefuses | Impact::Other(Effect::DataDamaged))
@@ -64,6 +50,7 @@ impl Impact {
 }
 
 /// How a bug shows.
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Symptom {
     /// The name of the anomaly.
