@@ -50,6 +50,8 @@ pub struct Anomaly {
     pub script: Option<Script>,
     /// If it is a race that needs no fault: how often it has gone wrong again, and in how many tries.
     pub recurred: Option<[u32; 2]>,
+    /// The requests of those tries.
+    pub race_requests: Option<crate::RaceRequests>,
     /// The steered race that has led to it.
     pub race: Option<Box<HeldRace>>,
     /// The transactions that have no order.

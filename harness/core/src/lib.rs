@@ -170,8 +170,8 @@ pub use scheduler::{
     WriteOutage, outage_ms_min, scheduler_with,
 };
 pub use settings::{
-    Availability, BrokenPair, Damage, Derived, NamedSteps, SettingError, Settings, StorePort, TIME_MS_MAX,
-    Tries,
+    Availability, BrokenPair, Damage, Derived, NamedSteps, RaceRequests, SettingError, Settings, StorePort,
+    TIME_MS_MAX, Tries,
 };
 pub use share::Share;
 pub use split::words;

@@ -139,6 +139,19 @@ pub struct BrokenPair {
     pub tries: u32,
     /// Whether one request must be held in those races.
     pub is_steered: bool,
+    /// The requests of the race that went wrong. Only those races count.
+    pub requests: Option<RaceRequests>,
+}
+
+/// What is sent on the key of a race: the name of each request, with its `{{n}}`.
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RaceRequests {
+    /// The requests before the race.
+    pub lead: Vec<(String, u32)>,
+    /// Its two requests, and those that follow.
+    pub writes: Vec<(String, u32)>,
 }
 
 /// A port on loopback in front of the store of a running service.

@@ -144,16 +144,16 @@ pub(crate) fn decide(
     findings.extend(end_state::finding(history, &findings));
     let cited = cited(findings.iter().map(|(_, finding)| finding));
     add_events(&dir.history(), &OPTIONS, &cited, history, stage == Stage::Ended);
-    for doubt in &doubts {
+    let (yielding, others): (Vec<_>, Vec<_>) = doubts.iter().partition(|doubt| doubt.yields_to_violations());
+    for doubt in others {
         apply(doubt, plan, history, &mut findings);
     }
     // A crash test lists its known violations itself.
     if !checkers.known.is_empty() && !crash_test::is_recovery(&history.events) {
-        let had_failed = findings.iter().any(|(_, finding)| finding.verdict == Verdict::Invalid);
         known::accept(&checkers.known, plan, history, &mut findings);
-        for doubt in doubts.iter().filter(|doubt| had_failed && doubt.yields_to_violations()) {
-            apply(doubt, plan, history, &mut findings);
-        }
+    }
+    for doubt in yielding {
+        apply(doubt, plan, history, &mut findings);
     }
     // Causes come before the findings that only lack their evidence.
     sort_by_key(&mut findings, |(subject, finding)| match (subject, finding.verdict) {

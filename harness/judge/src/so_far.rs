@@ -17,7 +17,7 @@ use crate::rules::rules_in;
 use crate::run::{RunCheckers, RunJudged, decide, explain, usual_limits};
 
 /// The least time between two readings of the history. They take at most a tenth of the time.
-const PAUSE: Duration = Duration::from_secs(2);
+const PAUSE: Duration = Duration::from_secs(1);
 const PAUSE_FACTOR: u32 = 9;
 /// The interval at which the progress is read.
 const STEP: Duration = Duration::from_millis(100);
@@ -55,13 +55,11 @@ pub async fn show_findings_so_far(config: RunConfig, show: impl Fn(RunJudged) + 
         }
         let (read, earlier) = (Arc::clone(&config), shown.clone());
         // An error is reported when the whole history is checked at the end.
-        let run = threads::blocking(move || read_so_far(&read, &earlier).ok()).await.ok().flatten();
+        let run =
+            threads::blocking(move || read_so_far(&read, &earlier, ends_warm_up).ok()?).await.ok().flatten();
         due = Instant::now() + PAUSE.max(begun.elapsed() * PAUSE_FACTOR);
         let Some(run) = run.filter(|_| goes_on()) else { continue };
         let findings = &run.judgement.findings;
-        for unserved in findings.iter().filter(|it| ends_warm_up && it.run.never_served.is_some()) {
-            progress.warn(unserved.summary.clone());
-        }
         if let Some(rule) = findings.iter().find_map(|finding| broken_rule(&config.plan, finding)) {
             shown.extend(findings.iter().flat_map(|finding| &finding.anomalies).map(name_of));
             show(run);
@@ -74,8 +72,13 @@ fn name_of(anomaly: &Anomaly) -> Name {
     (anomaly.name.clone(), anomaly.known_as.clone())
 }
 
-/// The run so far, with the violations that no later event can explain, except those that were shown.
-fn read_so_far(config: &RunConfig, shown: &[Name]) -> Result<RunJudged, ReadError> {
+/// The run so far, with the violations that no later event can explain, except those that were shown. `None` if there
+/// are none, because to explain a run takes much memory. The reading that `ends_warm_up` warns of nodes that never serve.
+fn read_so_far(
+    config: &RunConfig,
+    shown: &[Name],
+    ends_warm_up: bool,
+) -> Result<Option<RunJudged>, ReadError> {
     let RunConfig { dir, plan, workload, .. } = config;
     let checkers = RunCheckers::of(dir, plan, &**workload, &dir.topology(), &usual_limits());
     let mut file = judge_history(history_so_far(config)?, &checkers.all, false)?;
@@ -86,7 +89,11 @@ fn read_so_far(config: &RunConfig, shown: &[Name]) -> Result<RunJudged, ReadErro
         };
         anomalies.retain(|it| *verdict == Verdict::Invalid && is_final(it) && !shown.contains(&name_of(it)));
     }
-    Ok(explain(dir, plan.clone(), &checkers, file, judgement))
+    for unserved in judgement.findings.iter().filter(|it| ends_warm_up && it.run.never_served.is_some()) {
+        config.progress.warn(unserved.summary.clone());
+    }
+    let has_news = judgement.findings.iter().any(|finding| !finding.anomalies.is_empty());
+    Ok(has_news.then(|| explain(dir, plan.clone(), &checkers, file, judgement)))
 }
 
 /// The sentence of the first rule that this finding has broken.

@@ -163,6 +163,26 @@ fn every_anomaly_of_the_judge_breaks_a_rule() {
 }
 
 #[test]
+fn a_known_violation_that_prevents_the_search_for_cycles_leaves_it_undecided() {
+    let mut run = Run::new();
+    run.plan.workload = "append".to_owned();
+    run.plan.set_promise("level", "read-committed").unwrap();
+    run.events.truncate(1);
+    let steps =
+        [json!(["append", 0, 1]), json!(["append", 0, 2]), json!(["r", 0, [1, 2]]), json!(["r", 0, [2, 1]])];
+    for (at_s, step) in (1..).zip(steps) {
+        run = run.op(at_s, "txn", json!([step]), "ok", None);
+    }
+    let of_lists =
+        |run: &Run| run.judgement().findings.into_iter().find(|it| it.checker == "list-append").unwrap();
+    let known = of_lists(&run).anomalies.iter().map(|it| it.name.parse().unwrap()).collect();
+    run.plan.settings.known = Some(known);
+    let finding = of_lists(&run);
+    assert_eq!(finding.verdict, Verdict::Unknown, "{finding:?}");
+    assert!(finding.summary.contains("the search for cycles"), "{finding:?}");
+}
+
+#[test]
 fn a_load_that_fails_breaks_its_rule() {
     let mut finding = Finding::new(Plan::LOAD, Verdict::Invalid, "it failed");
     finding.anomalies.push(Anomaly::new(Plan::LOAD, "it failed".to_owned(), Vec::new()));

@@ -81,13 +81,14 @@ async fn prepare(
         *ordeal_os::mutex::lock(&cluster.rereads) = Some(later.rereads);
         Some(later.rounds)
     };
+    // Beside the load, they would wait for its locks, and often get no clear answer.
+    let later_rounds = first_round.await;
     if warmup.is_zero() {
-        return Ok((first_round.await, warmup));
+        return Ok((later_rounds, warmup));
     }
     // The load first creates its objects, and the system has the other half to recover.
     cluster.start_load().await?;
-    let (later_rounds, _) =
-        tokio::join!(first_round, wait_until(Instant::now() + warmup / 2, &mut interrupt));
+    wait_until(Instant::now() + warmup / 2, &mut interrupt).await;
     for _ in 0..cluster.config.plan.settings.tries.as_ref().map_or(1, |tries| tries.needed) {
         if cluster.is_interrupted() || cluster.config.progress.violation().borrow().is_some() {
             break;

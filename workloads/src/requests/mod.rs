@@ -130,7 +130,7 @@ impl Workload for Requests {
     }
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Box::new(self.run.load(plan, &self.terms(plan)))
+        Box::new(self.run.load(plan, self.terms(plan)))
     }
 
     fn undisturbed_load(&self, plan: &Plan, phase: Phase) -> Option<Box<dyn Generator>> {

@@ -6,7 +6,8 @@ use std::time::Duration;
 use ordeal_core::{BrokenPair, FaultStep, INTERRUPTED_WRITES_STAGE, KnownCause, Plan, Symptom, URL_TARGET};
 
 use super::file::{Kind, RequestFile};
-use super::judge::{FAILED_REQUEST, RULES};
+use super::judge::{FAILED_REQUEST, REPEATED_EFFECT, RULES};
+use super::trial::Sequence;
 
 pub(super) const LOSE_RESPONSE: &str = "lose-response";
 /// A pass needs so many timed races of each pair.
@@ -25,12 +26,16 @@ pub(super) struct Terms {
     pub(super) url: Option<String>,
     /// The pairs that `--known` accepts. They race last, on keys of their own.
     pub(super) known: Vec<[usize; 2]>,
+    /// The same for the races of a request with itself that have one request id.
+    pub(super) known_repeats: Vec<[usize; 2]>,
     /// The pairs of which it only accepts that their requests fail.
     pub(super) failing: Vec<[usize; 2]>,
     /// Its other causes, such as `lost-write`. The judge of the run accepts those, or else its campaign.
     pub(super) accepted: Vec<KnownCause>,
     /// With `--again`, the broken pairs, each with the timed and the steered races that it needs.
     pub(super) again: BTreeMap<[usize; 2], Needed>,
+    /// The races of those pairs that went wrong.
+    pub(super) witnesses: Vec<Sequence>,
     /// Whether `--again` also tries faults. Any pair may have met those, so all race.
     pub(super) has_tries: bool,
 }
@@ -47,6 +52,17 @@ impl Terms {
         let own = self.again.get(&pair).copied();
         let own = if self.is_again() { own? } else { own.unwrap_or_default() };
         Some(Needed { timed: own.timed.max(RACES_MIN), ..own })
+    }
+
+    /// Whether `--known` accepts this race.
+    pub(super) fn is_known(&self, race: &Sequence) -> bool {
+        let known = if race.is_repeat() { &self.known_repeats } else { &self.known };
+        known.contains(&race.pair())
+    }
+
+    /// The only races of this pair that count for `--again`. If there are none, any race counts.
+    pub(super) fn witnesses(&self, pair: [usize; 2]) -> Vec<&Sequence> {
+        self.witnesses.iter().filter(|it| it.pair() == pair).collect()
     }
 
     /// Whether only the broken pairs race.
@@ -87,20 +103,24 @@ impl Terms {
                     file.name
                 )
             })?;
-            if cause.anomaly() == Some(FAILED_REQUEST) {
-                terms.failing.push(pair)
-            } else {
-                terms.known.push(pair)
+            match cause.anomaly() {
+                Some(FAILED_REQUEST) => terms.failing.push(pair),
+                Some(REPEATED_EFFECT) => terms.known_repeats.push(pair),
+                Some(_) => terms.known.push(pair),
+                None => {
+                    terms.known.push(pair);
+                    terms.known_repeats.push(pair);
+                }
             }
         }
-        for BrokenPair { pair, tries, is_steered } in plan.settings.again.iter().flatten() {
+        for BrokenPair { pair, tries, is_steered, requests } in plan.settings.again.iter().flatten() {
             let gone = || format!("--again: {pair} no longer race in {}", file.name);
-            let needed = terms
-                .again
-                .entry(pair.parse().ok().and_then(|it| pair_of(file, &it)).ok_or_else(gone)?)
-                .or_default();
+            let pair = pair.parse().ok().and_then(|it| pair_of(file, &it)).ok_or_else(gone)?;
+            let needed = terms.again.entry(pair).or_default();
             let count = if *is_steered { &mut needed.steered } else { &mut needed.timed };
-            *count = (*count).max(*tries as usize);
+            *count += *tries as usize;
+            let witness = requests.as_ref().and_then(|it| Sequence::of_names(file, it));
+            terms.witnesses.extend(witness.filter(|it| it.racing() == 2));
         }
         terms.known.retain(|pair| !terms.again.contains_key(pair));
         Ok(terms)

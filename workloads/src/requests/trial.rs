@@ -4,7 +4,7 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
-use ordeal_core::{ErrorKind, Event, EventKind, Interruption, RunEvent, Schedule, Share};
+use ordeal_core::{ErrorKind, Event, EventKind, Interruption, RaceRequests, RunEvent, Schedule, Share};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -67,6 +67,28 @@ impl Sequence {
     /// How many of its writes come before those that follow the race.
     pub(super) fn racing(&self) -> usize {
         self.writes.iter().take_while(|step| !step.follows_race()).count()
+    }
+
+    /// Whether its race is one request that is sent twice, with one id.
+    pub(super) fn is_repeat(&self) -> bool {
+        matches!(self.writes[..], [first, second, ..] if first == second)
+    }
+
+    /// The form in which verdicts and plans store it.
+    pub(super) fn named(&self, file: &RequestFile) -> RaceRequests {
+        let named = |step: &RequestStep| (file.requests[step.request].name.clone(), step.n);
+        RaceRequests {
+            lead: self.lead.iter().map(named).collect(),
+            writes: self.writes.iter().map(named).collect(),
+        }
+    }
+
+    /// `None` if the file no longer has one of the requests.
+    pub(super) fn of_names(file: &RequestFile, RaceRequests { lead, writes }: &RaceRequests) -> Option<Self> {
+        let steps = |names: &[(String, u32)]| -> Option<Vec<RequestStep>> {
+            names.iter().map(|(name, n)| Some(RequestStep { request: file.find(name)?, n: *n })).collect()
+        };
+        Some(Sequence { lead: steps(lead)?, writes: steps(writes)? })
     }
 
     /// The positions of the two requests of its race in the file, or twice that of its only one.

@@ -133,6 +133,17 @@ fn a_known_pair_races_last_and_the_verdict_says_whether_it_still_fails() {
     assert!(junit.contains(r#""requests: `load` with `load`"><failure"#), "{junit}");
     assert!(junit.contains(r#""requests: `close` with `close`""#), "{junit}");
 
+    let other = "--known 'wrong-state: load with load'";
+    let script = format!("{RUN} --out third {other}; [ $? = 1 ] && ordeal run --again first --out still");
+    beside(&folder, "bug-forgets-ids", &script).exits(1);
+    assert_eq!(anomalies(&folder, "still"), anomalies(&folder, "third"));
+    beside(&folder, "noisy", "ordeal run --again first --out gone").exits(0);
+    let (mut sent, mut repeats) = (std::collections::HashSet::new(), 0);
+    for event in folder.json_lines("gone/history.jsonl").iter().filter(|it| it["value"]["role"] == "write") {
+        repeats += usize::from(!sent.insert(format!("{} {}", event["key"], event["value"]["n"])));
+    }
+    assert!(repeats >= 20, "only {repeats} tries had one request id");
+
     folder.replace("cards.http", "### get\n", "### get\n# @known load with load\n");
     let script =
         format!("ordeal target check --requests cards.http --url http://localhost:8000 && {RUN} --out fixed");

@@ -104,6 +104,7 @@ stored_fields!(Anomaly, read_details, write_details, {
     alternatives: "alternatives",
     race: "race",
     recurred: "recurred",
+    race_requests: "race_requests",
     faults: "suspected_faults",
     fault_at_commit: "at_commit",
     commands: "curl",

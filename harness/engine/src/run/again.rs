@@ -31,8 +31,8 @@ const TRIES_MIN: u32 = 20;
 const TRIES_PER_SPARE: u32 = 5;
 /// The most violations whose faults are in one try. Each makes all tries longer.
 const CAUSES_MAX: usize = 2;
-/// The run adds the races that its load lacks, so that can be short.
-const RACES_LOAD: Duration = Duration::from_secs(1);
+/// The load adds races in all states. A wrong fix may only have moved the window, or narrowed it.
+const RACES_LOAD: Duration = Duration::from_secs(15);
 /// Short tries go on for this long, because more of them find a rarer flaw.
 const LOAD_MS: u64 = 40_000;
 /// For how long a fault goes on after the time of its violation, which may come later in another run.
@@ -90,7 +90,12 @@ pub fn request(run: &Path, request: RunRequest) -> Result<RunRequest> {
 
 fn broken_pair(anomaly: &Anomaly) -> Option<BrokenPair> {
     let (pair, earlier) = anomaly.recurring_pair()?;
-    Some(BrokenPair { pair: pair.to_owned(), tries: tries(earlier)?, is_steered: anomaly.race.is_some() })
+    Some(BrokenPair {
+        pair: pair.to_owned(),
+        tries: tries(earlier)?,
+        is_steered: anomaly.race.is_some(),
+        requests: anomaly.race_requests.clone(),
+    })
 }
 
 /// So many tries without a recurrence exclude the lowest rate that the earlier ones allow.
@@ -111,7 +116,8 @@ fn plan(earlier: &Plan, course: &Course<'_>, violations: &[Violation<'_>], load_
     if earlier.load_command().is_some() {
         tries.once = Some("the command of the load".to_owned());
     } else {
-        schedule(&mut plan, &steps, &tries, load_ms, &Topology::of(&course.history.events));
+        let topology = Topology::of(&course.history.events);
+        schedule(&mut plan, &steps, &tries, load_ms, uptime_ms(earlier, &steps), &topology);
         plan.forget_stages();
         plan.faults_skipped.clear();
         plan.fault_kinds.retain(|kind| plan.faults.iter().any(|step| step.fault == *kind));
@@ -224,8 +230,25 @@ fn steps_of_try(earlier: &Plan, causes: &BTreeMap<usize, u64>, tries: &mut Tries
     steps
 }
 
-/// Replaces the faults of a plan with tries of these steps.
-fn schedule(plan: &mut Plan, steps: &[FaultStep], tries: &Tries, load_ms: u64, topology: &Topology) {
+/// For how long no node had been stopped before the first of these steps that stops one. A flaw may need that time, as
+/// one in a compaction does.
+fn uptime_ms(earlier: &Plan, steps: &[FaultStep]) -> u64 {
+    let stops = |step: &&FaultStep| Registry::BUILT_IN.effects(step).has(Effect::Stopped);
+    let Some(first) = steps.iter().find(stops) else { return 0 };
+    let ends = earlier.faults.iter().filter(stops).map(FaultStep::end_ms);
+    let started_ms = ends.filter(|end_ms| *end_ms <= first.at_ms).max();
+    started_ms.map_or(earlier.warmup_ms + first.at_ms, |started_ms| first.at_ms - started_ms)
+}
+
+/// Replaces the faults of a plan with tries of these steps. The last one follows `uptime_ms` without faults.
+fn schedule(
+    plan: &mut Plan,
+    steps: &[FaultStep],
+    tries: &Tries,
+    load_ms: u64,
+    uptime_ms: u64,
+    topology: &Topology,
+) {
     let has_leader = plan
         .faults
         .iter()
@@ -239,6 +262,11 @@ fn schedule(plan: &mut Plan, steps: &[FaultStep], tries: &Tries, load_ms: u64, t
     for number in 1.. {
         close_gaps(&mut one, GAP_MS);
         let first_ms = one.faults.first().map_or(0, |step| step.at_ms);
+        let span_ms = one.faults.iter().map(FaultStep::end_ms).max().unwrap_or(0) - first_ms + tries.load_ms;
+        let is_last = number >= planned && plan.duration_ms + span_ms >= load_ms;
+        if is_last {
+            plan.duration_ms += uptime_ms.saturating_sub(tries.load_ms);
+        }
         let mut steps = one.faults.clone();
         for step in &mut steps {
             step.at_ms = step.at_ms - first_ms + plan.duration_ms;
@@ -251,11 +279,10 @@ fn schedule(plan: &mut Plan, steps: &[FaultStep], tries: &Tries, load_ms: u64, t
         if has_leader && number % 2 == 0 {
             steps.iter_mut().find_map(|step| aim_at_leader(step, plan.nodes, topology));
         }
-        plan.duration_ms =
-            steps.iter().map(FaultStep::end_ms).fold(plan.duration_ms, u64::max) + tries.load_ms;
+        plan.duration_ms += span_ms;
         plan.faults.extend(steps);
         one.faults.retain(|step| step.marks.of_try.is_some());
-        if number >= planned && plan.duration_ms >= load_ms {
+        if is_last {
             return;
         }
     }

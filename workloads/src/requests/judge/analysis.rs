@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ordeal_core::Schedule;
+use ordeal_core::{Schedule, Share};
 
 use super::breakdown::Breakdown;
 use super::case::{Case, Fit, SECOND_NS, Write, is_judged};
@@ -61,6 +61,32 @@ pub(super) struct Conclusion<'a, 't> {
 
 impl<'t> Analysis<'t> {
     pub(in crate::requests) fn of(spec: &'t Specification<'t>, trials: &'t Trials, terms: &'t Terms) -> Self {
+        Analysis::of_keys(spec, trials, terms, &|_| true)
+    }
+
+    /// Only of the pair whose races have gone wrong most often, because its proof takes the fewest requests.
+    pub(in crate::requests) fn of_likeliest_pair(&self) -> Option<Self> {
+        let mut shares = BTreeMap::<_, Share>::new();
+        let wrong = self.suspects.iter().map(|it| it.case.trial).chain(self.unreplayed.iter().copied());
+        let right = self.explained.iter().map(|it| (it.trial, 0));
+        for (trial, hit) in wrong.map(|it| (it, 1)).chain(right) {
+            let share = shares.entry(trial.scenario().pair()).or_default();
+            share.hits += hit;
+            share.runs += 1;
+        }
+        let lowest_rate = |share: &Share| share.interval().0;
+        let suspected = shares.into_iter().filter(|(_, share)| share.hits > 0);
+        let (pair, _) =
+            suspected.max_by(|(_, one), (_, other)| lowest_rate(one).total_cmp(&lowest_rate(other)))?;
+        Some(Analysis::of_keys(self.spec, self.trials, self.terms, &|it| it.scenario().pair() == pair))
+    }
+
+    fn of_keys(
+        spec: &'t Specification<'t>,
+        trials: &'t Trials,
+        terms: &'t Terms,
+        is_wanted: &dyn Fn(&Trial) -> bool,
+    ) -> Self {
         let mut analysis = Analysis {
             spec,
             lacks: Vec::new(),
@@ -76,7 +102,7 @@ impl<'t> Analysis<'t> {
         let repair_time = terms.interrupts_commits.then_some(terms.patience);
         let mut wanted = BTreeSet::new();
         let mut repeats = repeats::find(spec, trials);
-        for trial in trials.all.iter().filter(|it| is_judged(spec, it)) {
+        for trial in trials.all.iter().filter(|it| is_judged(spec, it) && is_wanted(it)) {
             let is_exposed = terms.has_faults && trial.purpose == Purpose::Load;
             let Some(case) = Case::of(spec, trial, is_exposed) else {
                 if trial.purpose != Purpose::Known {
@@ -157,6 +183,7 @@ impl<'t> Analysis<'t> {
                 suspect.ambiguity.is_some(),
                 !recurred.contains(&race_of(suspect)),
                 suspect.is_weak,
+                Need::Aged(Duration::from_nanos(suspect.age_ns)).is_slow(),
                 !suspect.case.trial.was_held() && suspect.case.trial.interruption().is_none(),
                 !suspect.case.trial.schedule.as_ref().is_some_and(Schedule::has_outdated_read),
                 suspect.age_ns,
@@ -230,6 +257,14 @@ impl<'t> Analysis<'t> {
     /// Whether a race is confirmed, and `--known` cannot accept it.
     pub(in crate::requests) fn has_failed(&self) -> bool {
         self.retried.iter().any(|it| it.proof.is_some() && !self.may_accept(self.suspects[it.example].kind()))
+    }
+
+    /// The pairs whose race is confirmed, so that further races can add nothing.
+    pub(in crate::requests) fn broken_pairs(&self) -> Vec<[usize; 2]> {
+        let confirmed = self.retried.iter().filter(|it| it.proof.is_some());
+        let kinds = confirmed.map(|it| self.suspects[it.example].kind());
+        let is_final = |kind: &(Flaw, _)| kind.0 == Flaw::WrongState && !self.may_accept(*kind);
+        kinds.filter(is_final).filter_map(|(_, pair)| pair).collect()
     }
 
     fn may_accept(&self, (flaw, pair): (Flaw, Option<[usize; 2]>)) -> bool {

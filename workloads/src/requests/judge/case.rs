@@ -272,9 +272,7 @@ impl<'t> Case<'t> {
     /// Whether two different requests were in progress at once, and a write was accepted.
     pub(super) fn has_raced(&self, spec: &Specification<'_>) -> bool {
         let [first, second, ..] = &self.trial.writes[..] else { return false };
-        first.step != second.step
-            && second.began_ns < first.ended_ns
-            && (spec.is_acknowledged(first) || spec.is_acknowledged(second))
+        second.began_ns < first.ended_ns && (spec.is_acknowledged(first) || spec.is_acknowledged(second))
     }
 
     /// The last attempt at a write whose outcome was unknown before, unless some attempt has succeeded.

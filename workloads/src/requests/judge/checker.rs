@@ -216,7 +216,14 @@ impl<'t> Report<'_, 't> {
         lines.push(words::recurrence(spec, violation));
         let mut cited = Vec::from_iter(&case.trial.writes);
         match &example.symptom {
-            Symptom::NoOrder => cited.extend(case.wrong_read(spec).map(|read| read.exchange)),
+            Symptom::NoOrder => match case.wrong_read(spec) {
+                Some(read) => cited.push(read.exchange),
+                // Each read fits an order, but not the same one.
+                None if example.is_late => {
+                    cited.extend(case.early.last().into_iter().chain(case.late.last()).map(|it| it.exchange));
+                }
+                None => {}
+            },
             Symptom::Failure(failed) => cited.push(failed),
             Symptom::Repeat(repeat) => {
                 cited.extend(&repeat.answers[1].0.writes);
@@ -249,6 +256,7 @@ impl<'t> Report<'_, 't> {
         }
         if let Proof::Recurred { tries, .. } = proof {
             anomaly.recurred = Some([tries.hits, tries.runs]);
+            anomaly.race_requests = Some(case.trial.scenario().named(spec.file));
             anomaly.alternatives.extend(words::way_to_accept(spec, example));
             anomaly.known_as = example.kind().1.map(|pair| words::pair(spec.file, pair));
             // A script can only time its requests.
@@ -397,6 +405,11 @@ impl<'t> Report<'_, 't> {
         left_out.extend(pairs.unfinished());
         if let Some(known) = pairs.named(Outcome::Known) {
             left_out.push(format!("races of {known} (accepted by `--known`)"));
+        }
+        let Analysis { spec, terms, .. } = self.analysis;
+        let repeats = terms.known_repeats.iter().filter(|pair| !terms.known.contains(pair));
+        if let Some(known) = words::first_few(repeats.map(|pair| words::pair(spec.file, *pair))) {
+            left_out.push(format!("races of {known} with one request id (accepted by `--known`)"));
         }
         if self.analysis.terms.interrupts_commits {
             left_out.extend(commits::spared(self.analysis));

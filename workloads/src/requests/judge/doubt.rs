@@ -128,6 +128,9 @@ impl<'a, 't> Doubt<'a, 't> {
             ),
             Doubt::Unconfirmed(suspect, keys) => describe_unconfirmed(analysis, suspect, keys),
             Doubt::Damaged(damage) => damage.describe(file),
+            Doubt::Unread(trial) if trial.late.is_empty() => {
+                format!("the run ended before {} had been read again", count(unread.len(), "key"))
+            }
             Doubt::Unread(trial) => {
                 let answer = trial
                     .late

@@ -76,8 +76,8 @@ impl Need<'_> {
 /// How a finding was confirmed.
 #[derive(Clone, Copy)]
 pub(super) enum Proof {
-    /// How often it went wrong in tries without faults and in controls, and whether it did on a key that raced alone.
-    Recurred { tries: Share, controls: Share, is_alone: bool },
+    /// How often it went wrong in tries without faults and in controls, and whether it only does beside other keys.
+    Recurred { tries: Share, controls: Share, needs_load: bool },
     /// Several keys show it, each during a fault.
     Faults,
 }

@@ -1,5 +1,7 @@
 //! Whether the races that `--known` accepts still go wrong.
 
+use std::collections::BTreeSet;
+
 use super::analysis::Analysis;
 use super::case::{Case, is_judged};
 use super::words;
@@ -28,6 +30,7 @@ pub(super) fn notes<'t>(analysis: &Analysis<'t>) -> Vec<String> {
             None
         }
     };
-    let known = terms.known.iter().map(|pair| (pair, Purpose::Known));
+    let pairs = BTreeSet::from_iter(terms.known.iter().chain(&terms.known_repeats));
+    let known = pairs.into_iter().map(|pair| (pair, Purpose::Known));
     known.chain(terms.failing.iter().map(|pair| (pair, Purpose::Load))).filter_map(note).collect()
 }

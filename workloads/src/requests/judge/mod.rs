@@ -29,6 +29,6 @@ mod tests;
 mod tries;
 pub(super) mod words;
 
-pub(super) use self::rules::FAILED_REQUEST;
 pub use self::rules::NAME;
 pub(crate) use self::rules::RULES;
+pub(super) use self::rules::{FAILED_REQUEST, REPEATED_EFFECT};

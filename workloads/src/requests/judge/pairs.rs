@@ -62,11 +62,14 @@ pub(in crate::requests) fn is_contested(spec: &Specification<'_>, race: &Sequenc
         spec.file.requests[request].kind != Kind::Write
             || spec.effects.contains(&(request, spec.earlier_writes(race)))
     };
-    race.racing() == 2 && race.writes[0] != race.writes[1] && race.pair().into_iter().all(has_effect)
+    race.racing() == 2 && !race.is_repeat() && race.pair().into_iter().all(has_effect)
 }
 
-fn is_race(spec: &Specification<'_>, case: &Case<'_>) -> bool {
-    case.trial.schedule.is_none() && case.has_raced(spec) && is_contested(spec, &case.trial.scenario())
+fn is_race(Analysis { spec, terms, .. }: &Analysis<'_>, case: &Case<'_>) -> bool {
+    let race = case.trial.scenario();
+    let witnesses = terms.witnesses(race.pair());
+    let is_wanted = if witnesses.is_empty() { is_contested(spec, &race) } else { witnesses.contains(&&race) };
+    case.trial.schedule.is_none() && case.has_raced(spec) && is_wanted
 }
 
 /// The number of races of each pair that needs some.
@@ -82,7 +85,7 @@ pub(in crate::requests) fn races(analysis: &Analysis<'_>) -> BTreeMap<[usize; 2]
     races.retain(|pair, _| pair.iter().any(|&it| spec.file.requests[it].kind == Kind::Write));
     races.extend(spec.samples.keys().filter(|it| spec.is_race_of_setups(it)).map(|it| (it.pair(), 0)));
     races.retain(|pair, _| !analysis.terms.known.contains(pair) && analysis.terms.needed(*pair).is_some());
-    for case in analysis.cases_of_load().filter(|case| is_race(spec, case)) {
+    for case in analysis.cases_of_load().filter(|case| is_race(analysis, case)) {
         races.entry(case.pair()).and_modify(|count| *count += 1);
     }
     races
@@ -105,8 +108,8 @@ impl Pairs {
             let held = cases.iter().filter(|it| it.trial.was_held()).count();
             let is_open = || analysis.lacks.iter().any(|lack| lack.sequence.pair() == pair);
             let outcome = match races.get(&pair) {
-                _ if analysis.terms.known.contains(&pair) => Outcome::Known,
                 _ if broken.contains(&pair) => Outcome::Broken,
+                _ if analysis.terms.known.contains(&pair) => Outcome::Known,
                 _ if unconfirmed.contains(&pair) && is_open() => Outcome::Untried,
                 _ if unconfirmed.contains(&pair) => Outcome::Unconfirmed,
                 _ if unjudged.contains(&pair) => Outcome::Unjudged,

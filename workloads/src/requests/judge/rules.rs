@@ -7,6 +7,7 @@ use super::suspect::Flaw;
 /// The name of the workload, and of its finding.
 pub const NAME: &str = "requests";
 pub(in crate::requests) const FAILED_REQUEST: &str = "failed-request";
+pub(in crate::requests) const REPEATED_EFFECT: &str = "repeated-effect";
 pub(super) const PASSED_LIMIT: &str = "passed-limit";
 pub(super) const BROKEN_REQUEST: &str = "broken-request";
 
@@ -36,7 +37,7 @@ pub(super) const LIMITED: Rule = Rule {
 };
 pub(super) const ONCE: Rule = Rule {
     sentence: "A request that is sent again with its id has no second effect",
-    anomalies: &["repeated-effect"],
+    anomalies: &[REPEATED_EFFECT],
     causes: &[Cause::Plain("the id is not stored in the transaction of the effect")],
     evidence: "repeated request(s)",
 };
@@ -83,7 +84,7 @@ pub(super) fn anomaly_name(flaw: Flaw) -> &'static str {
         Flaw::RepeatedValue => "repeated-value",
         Flaw::FailedRequest => FAILED_REQUEST,
         Flaw::WrongAnswer => "wrong-answer",
-        Flaw::RepeatedEffect => "repeated-effect",
+        Flaw::RepeatedEffect => REPEATED_EFFECT,
         Flaw::StaleRead => "stale-read",
         Flaw::LostWrite => "lost-write",
         Flaw::HalfApplied => "half-applied",

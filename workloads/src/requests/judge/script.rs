@@ -119,7 +119,7 @@ impl<'a, 't> Script<'a, 't> {
         let writes = &self.case.trial.writes;
         if !self.signs.are_sufficient && self.failed.is_none() {
             Some("it cannot compare the part of the answers that was wrong")
-        } else if matches!(self.proof, Proof::Recurred { is_alone: false, .. }) {
+        } else if matches!(self.proof, Proof::Recurred { needs_load: true, .. }) {
             Some("the race was only seen while other keys raced too")
         } else if writes.iter().any(|it| it.node != writes[0].node) {
             Some("the race was seen between two servers, and it sends to one")

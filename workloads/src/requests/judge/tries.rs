@@ -90,7 +90,10 @@ impl<'t> Tries<'_, 't> {
             let is_open = !is_alone && suspect.has_script(self.spec);
             (if is_open { TRIES_ALONE.saturating_sub(lone_tries).min(BATCH_MIN / 2) } else { 0 }, 0)
         } else {
-            (tries.len().clamp(BATCH_MIN, BATCH_MAX).min(tries_left), if tries.is_empty() { 1 } else { 2 })
+            (
+                (tries.len() / 2).clamp(BATCH_MIN, BATCH_MAX).min(tries_left),
+                if tries.is_empty() { 1 } else { 2 },
+            )
         };
         let lack = (races > 0).then(|| {
             let writes = &suspect.case.trial.writes;
@@ -112,7 +115,8 @@ impl<'t> Tries<'_, 't> {
         let has_lasted =
             wrong.iter().filter(|&&at| self.suspects[at].read_lack(self.trials.now_ns).is_none()).count()
                 >= RECURRENCES;
-        let proof = Proof::Recurred { tries: again, controls, is_alone };
+        let needs_load = !is_alone && lone_tries >= TRIES_ALONE;
+        let proof = Proof::Recurred { tries: again, controls, needs_load };
         (
             Retried {
                 example,
@@ -151,7 +155,9 @@ impl<'t> Tries<'_, 't> {
     fn tries_max(&self, suspect: &Suspect<'t>, recurrences: usize, controls: Share) -> usize {
         let is_strong =
             |it: &&Suspect<'t>| it.kind() == suspect.kind() && it.is_pursued(self.spec) && !it.is_weak;
-        let keys = self.suspects.iter().filter(is_strong).count().max(1);
+        // One fault can damage many keys, so those earn tries only once the race has recurred without it.
+        let may_be_of_fault = self.has_faults && recurrences == 0;
+        let keys = if may_be_of_fault { 1 } else { self.suspects.iter().filter(is_strong).count().max(1) };
         let trial = suspect.case.trial;
         let affordable = TRYING_NS / trial.busy_until_ns.saturating_sub(trial.began_ns).max(1);
         let per_key = (affordable as usize).clamp(TRIES_PER_KEY_MIN, TRIES_PER_KEY_MAX);

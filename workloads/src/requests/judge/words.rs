@@ -28,13 +28,13 @@ const NAMED_MAX: usize = 12;
 const ABSENT: &str = "(absent)";
 
 /// The first few items as a list; `None` if there are none.
-pub(super) fn first_few(items: impl Iterator<Item = String>) -> Option<String> {
+pub(in crate::requests) fn first_few(items: impl Iterator<Item = String>) -> Option<String> {
     let items = Vec::from_iter(items);
     (!items.is_empty()).then(|| listed(&items, NAMED_MAX, ", "))
 }
 
 /// How verdicts and `--known` name two writes.
-pub(super) fn pair(file: &RequestFile, [first, second]: [usize; 2]) -> String {
+pub(in crate::requests) fn pair(file: &RequestFile, [first, second]: [usize; 2]) -> String {
     format!("`{}` with `{}`", file.requests[first].name, file.requests[second].name)
 }
 
@@ -174,14 +174,14 @@ fn before(file: &RequestFile, trial: &Trial) -> Option<String> {
 
 pub(super) fn recurrence(spec: &Specification<'_>, violation: &Violation<'_, '_>) -> String {
     let keys = count(violation.keys, "key");
-    let Proof::Recurred { tries, controls, is_alone } = violation.proof else {
+    let Proof::Recurred { tries, controls, needs_load } = violation.proof else {
         return format!("Seen on {keys}, each with a fault.");
     };
     let mut text = format!("Seen on {keys}, and again in {tries} tries without faults.");
     if violation.flaw != Flaw::RepeatedValue {
         text += &format!(" One at a time, {controls} controls went wrong.");
     }
-    if !is_alone && violation.example.has_script(spec) {
+    if needs_load && violation.example.has_script(spec) {
         text += &format!(
             " Of {TRIES_ALONE} tries on one key at a time, none went wrong, so the race is rare, or needs the load of other keys."
         );

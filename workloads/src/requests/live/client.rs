@@ -77,10 +77,12 @@ impl Client for RequestClient {
             };
             let status = answer.status;
             if status < 400 && (input.role == Role::Lead || request.kind == Kind::Setup) {
-                let is_racing = RequestStep::RACE_NS.contains(&input.n);
                 session.edit_key(&key, |own| {
-                    if is_racing && std::mem::replace(&mut own.has_racing_setup, true) {
-                        return;
+                    if is_racing_setup(request, &input) {
+                        if own.before_racing_setup.is_some() {
+                            return;
+                        }
+                        own.before_racing_setup = Some(Box::new(own.clone()));
                     }
                     own.take(&session.file, request, &answer);
                     masking::learn_taken(own, false);
@@ -93,6 +95,10 @@ impl Client for RequestClient {
             }
         })
     }
+}
+
+fn is_racing_setup(request: &Request, input: &Invocation) -> bool {
+    request.kind == Kind::Setup && RequestStep::RACE_NS.contains(&input.n)
 }
 
 impl RequestClient {
@@ -135,7 +141,14 @@ impl RequestClient {
         let session = Arc::clone(&self.session);
         let login = self.login().await?;
         let is_stranger = input.role == Role::Stranger;
-        let values = if is_stranger { login.clone() } else { session.values(login.clone(), key) };
+        let values_over = |mut login: Values| {
+            session.edit_key(key, |own| match &own.before_racing_setup {
+                Some(before) if is_racing_setup(request, input) => login.extend(before),
+                _ => login.extend(own),
+            });
+            login
+        };
+        let values = if is_stranger { login.clone() } else { values_over(login.clone()) };
         let filling = Filling { file: &session.file, request, key, n: input.n, values: &values, is_stranger };
         let answer = self.send(&filling).await?;
         if is_stranger || !self.asks_for_login(&answer) {
@@ -152,7 +165,7 @@ impl RequestClient {
         };
         // The service may have renewed the ended session's cookie in an answer on this key.
         session.edit_key(key, |own| own.cookies.retain(|name, _| !login.cookies.contains_key(name)));
-        let answer = self.send(&Filling { values: &session.values(login.clone(), key), ..filling }).await?;
+        let answer = self.send(&Filling { values: &values_over(login.clone()), ..filling }).await?;
         // If the refusal was about the request, the old session stays, because answers may depend on the session.
         if alone.is_some() && !self.asks_for_login(&answer) {
             session.set_login(self.node, login);

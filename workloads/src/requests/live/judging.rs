@@ -11,16 +11,15 @@ use ordeal_os::mutex::lock;
 
 use super::commits;
 use super::jobs::{Action, Batch, BatchSource, Job, reads};
-use super::racing::Racing;
+use super::racing::{self, Racing};
 use super::replays::{Preparation, RETRY_PAUSE, Replays, SPARE_ATTEMPTS};
 use super::timing::Aim;
 use crate::requests::file::Kind;
 use crate::requests::judge::analysis::Analysis;
 use crate::requests::judge::case::{self, READ_ATTEMPTS};
 use crate::requests::judge::evidence::{MissingEvidence, Need};
-use crate::requests::judge::pairs;
-use crate::requests::judge::rest;
 use crate::requests::judge::spec::Specification;
+use crate::requests::judge::{rest, words};
 use crate::requests::terms::Terms;
 use crate::requests::trial::{Exchange, Purpose, Role, Sequence, Trial, Trials};
 
@@ -92,7 +91,7 @@ impl BatchSource for Judging {
         let file = Arc::clone(&self.replays.session.file);
         let spec = Specification::of(&file, trials);
         let terms = self.terms.clone();
-        *lock(&self.replays.session.activity) = self.stage.in_words().to_owned();
+        self.show(self.stage.in_words().to_owned());
         let batch = match self.stage {
             Stage::Races => Some(self.race(&Analysis::of(&spec, trials, &terms), scenarios)),
             Stage::Recovery => self.recover(trials, &spec, probe),
@@ -110,7 +109,10 @@ impl BatchSource for Judging {
             }
             Stage::Evidence => self.read(trials, &spec).or_else(|| {
                 let analysis = Analysis::of(&spec, trials, &terms);
-                self.serve(&analysis).or_else(|| self.race_again(&analysis, scenarios, known))
+                let is_searching = self.is_before_load && !analysis.has_failed();
+                let likeliest = if is_searching { analysis.of_likeliest_pair() } else { None };
+                let batch = likeliest.iter().chain([&analysis]).find_map(|it| self.serve(it));
+                batch.or_else(|| self.race_again(&analysis, scenarios, known))
             }),
             Stage::Commits => {
                 self.stage = Stage::Done;
@@ -151,7 +153,7 @@ impl Judging {
     /// The next races before the load, or an empty batch that leads to their evidence.
     fn race(&mut self, analysis: &Analysis<'_>, scenarios: &[Sequence]) -> Batch {
         let keys = analysis.trials.of_purpose(Purpose::Load).count();
-        self.show(analysis, "racing");
+        self.show(racing::progress(analysis));
         if self.judged_keys.is_some_and(|judged| keys > 2 * judged) {
             self.judged_keys = Some(keys);
         } else if let Some(batch) = self.racing.first(analysis, scenarios) {
@@ -172,7 +174,7 @@ impl Judging {
         scenarios: &[Sequence],
         known: &[Sequence],
     ) -> Option<Batch> {
-        self.show(analysis, "racing");
+        self.show(racing::progress(analysis));
         if self.judged_keys.is_some() {
             self.stage = Stage::Races;
             return Some(Batch::AtOnce(Vec::new()));
@@ -185,14 +187,8 @@ impl Judging {
         self.racing.top_up(analysis, scenarios).or_else(|| self.racing.known(analysis, known))
     }
 
-    fn show(&self, analysis: &Analysis<'_>, doing: &str) {
-        let races = pairs::races(analysis);
-        let is_done = |(pair, count): &(&[usize; 2], &usize)| {
-            self.terms.needed(**pair).is_some_and(|it| **count >= it.timed)
-        };
-        let done = races.iter().filter(is_done).count();
-        *lock(&self.replays.session.activity) =
-            format!("{doing}; {done} of {} pairs have raced enough", races.len());
+    fn show(&self, activity: String) {
+        *lock(&self.replays.session.activity) = activity;
     }
 
     /// When the evidence is complete, begins the faults at commits, or looks at what they have left.
@@ -265,6 +261,24 @@ impl Judging {
         Job::new(trial.key.clone(), trial.purpose, all).after(pause)
     }
 
+    /// Reads a replay again at this age. One that has aged beside other work saves that time, unless it has met faults.
+    fn aged(&mut self, sequence: &Sequence, age: Duration, analysis: &Analysis<'_>) -> Job {
+        let Analysis { spec, trials, .. } = analysis;
+        let replays = spec.samples(sequence).iter().map(|it| it.trial);
+        for replay in replays.filter(|it| it.began_ns >= trials.healed_ns() && it.late.is_empty()) {
+            // In an older one, more may have expired than in the key with which it is compared.
+            if let Some(rest) =
+                age.checked_sub(Duration::from_nanos(trials.now_ns.saturating_sub(replay.began_ns)))
+            {
+                return self.read_everywhere(replay, rest);
+            }
+        }
+        let (mut job, place) = self.replays.job(sequence, spec);
+        job.actions.push_back(Action::Wait(age));
+        job.actions.extend(reads(&self.replays.session, place, Role::Late));
+        job
+    }
+
     /// Attends to the most basic kind of lack that has not been given up. What it shows may remove the others.
     fn serve(&mut self, analysis: &Analysis<'_>) -> Option<Batch> {
         let id = |lack: &MissingEvidence<'_>| (lack.need.rank(), lack.sequence.clone());
@@ -287,8 +301,13 @@ impl Judging {
         for served in BTreeSet::from_iter(lacks.iter().map(|lack| id(lack))) {
             *self.served.entry(served).or_default() += 1;
         }
-        let is_trying = matches!(lacks[0].need, Need::Tries { .. });
-        self.show(analysis, if is_trying { "trying wrong races again" } else { "replaying" });
+        if let Need::Tries { .. } = lacks[0].need {
+            let pairs = BTreeSet::from_iter(lacks.iter().map(|it| it.sequence.pair()));
+            let names = words::first_few(pairs.into_iter().map(|it| words::pair(analysis.spec.file, it)));
+            self.show(format!("trying again what went wrong: {}", names.unwrap_or_default()));
+        } else {
+            self.show(Stage::Tours.in_words().to_owned());
+        }
         let (mut jobs, mut tries) = (Vec::new(), Vec::new());
         let is_alone = lacks.iter().any(|lack| matches!(lack.need, Need::Tries { is_alone: true, .. }));
         for MissingEvidence { need, sequence } in lacks {
@@ -305,12 +324,7 @@ impl Judging {
                     }
                     jobs.extend(more);
                 }
-                Need::Aged(age) => {
-                    let (mut job, place) = self.replays.job(sequence, analysis.spec);
-                    job.actions.push_back(Action::Wait(age));
-                    job.actions.extend(reads(&self.replays.session, place, Role::Late));
-                    jobs.push(job);
-                }
+                Need::Aged(age) => jobs.push(self.aged(sequence, age, analysis)),
                 Need::Reread(trial, pause) => jobs.push(self.read_everywhere(trial, pause)),
                 Need::Tries { races, controls, placement, .. } => {
                     let purposes = [vec![Purpose::Again], vec![analysis.spec.control_purpose(); controls]]

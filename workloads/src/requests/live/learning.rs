@@ -191,7 +191,7 @@ impl BatchSource for Learning {
         };
         let reads = self.replays.session.reads();
         setups.retain(|it| spec.is_race_of_setups(it));
-        let is_known = |it: &Sequence| self.terms.known.contains(&it.pair());
+        let is_known = |it: &Sequence| self.terms.is_known(it);
         let mut known = tour::scenarios(&spec, &prefixes, reads, &[], setups.clone(), &mut self.rng.clone());
         known.retain(is_known);
         setups.retain(|it| !is_known(it));
@@ -200,7 +200,7 @@ impl BatchSource for Learning {
         let others = [&setups[..], &setups, &rests].concat();
         let mut scenarios =
             tour::scenarios(&spec, &prefixes, reads, &self.terms.known, others, &mut self.rng);
-        scenarios.retain(|it| self.terms.needed(it.pair()).is_some());
+        scenarios.retain(|it| self.terms.needed(it.pair()).is_some() && !(it.is_repeat() && is_known(it)));
         self.replays.preparation.get_or_init(|| Preparation { scenarios, known, tours, probe });
         Ok(None)
     }

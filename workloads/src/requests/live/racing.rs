@@ -2,6 +2,7 @@
 //! `--known` accepts.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use super::jobs::Batch;
 use super::replays::{SPARE_ATTEMPTS, with_controls};
@@ -10,7 +11,7 @@ use super::timing::Aim;
 use crate::requests::judge::analysis::Analysis;
 use crate::requests::judge::pairs;
 use crate::requests::terms::RACES_MIN;
-use crate::requests::trial::{Purpose, Sequence};
+use crate::requests::trial::{Purpose, Sequence, Trials};
 
 /// The timed races of each pair in the first round.
 const FIRST_RACES: usize = 3;
@@ -81,25 +82,48 @@ impl Racing {
                     .map(|it| (Purpose::Known, (*it).clone(), Aim::Overlap)),
             )
         };
-        Some(Batch::Races(Box::new(Vec::from_iter(terms.known.iter().flat_map(of_pair)).into_iter())))
+        let pairs = BTreeSet::from_iter(scenarios.iter().map(Sequence::pair));
+        Some(Batch::Races(Box::new(Vec::from_iter(pairs.iter().flat_map(of_pair)).into_iter())))
     }
 
     /// The races that the pairs lack, up to so many of each.
     fn timed(&mut self, analysis: &Analysis<'_>, scenarios: &[Sequence], most: usize) -> Option<Batch> {
         let mut races = Vec::new();
-        for (pair, count) in pairs::races(analysis) {
-            let own =
-                scenarios.iter().filter(|it| it.pair() == pair && pairs::is_contested(analysis.spec, it));
-            let needed = analysis.terms.needed(pair).map_or(0, |it| it.timed);
-            let lacking = if count < needed { needed - count + SPARE_ATTEMPTS } else { 0 };
-            let own = BTreeSet::from_iter(own);
+        for (pair, count, lacking) in shortfalls(analysis) {
+            let mut own = BTreeSet::from_iter(analysis.terms.witnesses(pair));
+            if own.is_empty() {
+                own.extend(
+                    scenarios.iter().filter(|it| it.pair() == pair && pairs::is_contested(analysis.spec, it)),
+                );
+            }
             races.extend(own.iter().cycle().skip(count).take(lacking.min(most)).map(|it| (*it).clone()));
         }
         races.truncate(self.spare_keys);
         self.spare_keys -= races.len();
-        (!races.is_empty())
-            .then(|| Batch::Races(with_controls(races.into_iter(), Aim::Overlap, analysis.trials)))
+        // The earlier rate is that of tries with any timing.
+        let aim = if analysis.terms.is_again() { Aim::Nothing } else { Aim::Overlap };
+        (!races.is_empty()).then(|| Batch::Races(with_controls(races.into_iter(), aim, analysis.trials)))
     }
+}
+
+/// The pairs that need further races, each with those that it has had, and those that it gets.
+fn shortfalls(analysis: &Analysis<'_>) -> Vec<([usize; 2], usize, usize)> {
+    let broken = analysis.broken_pairs();
+    let shortfall = |(pair, count): ([usize; 2], usize)| {
+        let needed = analysis.terms.needed(pair)?.timed;
+        (count < needed && !broken.contains(&pair)).then(|| (pair, count, needed - count + SPARE_ATTEMPTS))
+    };
+    pairs::races(analysis).into_iter().filter_map(shortfall).collect()
+}
+
+/// How many pairs are done, and how long the others will take at the pace so far.
+pub(super) fn progress(analysis: &Analysis<'_>) -> String {
+    let Trials { all: keys, now_ns, .. } = analysis.trials;
+    let all = pairs::races(analysis).len();
+    let open = shortfalls(analysis);
+    let races: usize = open.iter().map(|(.., lacking)| lacking).sum();
+    let left = Duration::from_nanos(now_ns / keys.len().max(1) as u64 * races as u64);
+    format!("racing; {} of {all} pairs are done, about {} s left", all - open.len(), left.as_secs() + 1)
 }
 
 fn may_pass(analysis: &Analysis<'_>) -> bool {

@@ -13,7 +13,9 @@ use super::learning::Learning;
 use super::replays::{Preparation, Replays, with_controls};
 use super::session::Session;
 use super::timing::Aim;
-use crate::requests::file::Kind;
+use crate::requests::file::{Kind, RequestFile};
+use crate::requests::judge::analysis::Analysis;
+use crate::requests::judge::spec::Specification;
 use crate::requests::terms::Terms;
 use crate::requests::trial::{Purpose, RequestStep, Sequence, Trials};
 
@@ -34,9 +36,12 @@ impl Run {
         self.jobs(plan, Learning::new(self.replays(plan), terms, Rng::fork(plan.seed, "scenarios")))
     }
 
-    pub(in crate::requests) fn load(&self, plan: &Plan, terms: &Terms) -> Jobs {
+    pub(in crate::requests) fn load(&self, plan: &Plan, terms: Terms) -> Jobs {
         let preparation = Arc::clone(&self.preparation);
-        self.jobs(plan, Load { preparation, keys: keys_max(plan), has_controls: !terms.has_faults })
+        self.jobs(
+            plan,
+            Load { preparation, file: Arc::clone(&self.session.file), keys: keys_max(plan), terms },
+        )
     }
 
     /// Races each pair and judges it before the load. So a violation is known early, and no race depends on the faults.
@@ -93,8 +98,8 @@ struct Load {
     preparation: Arc<OnceLock<Preparation>>,
     /// How many more may race.
     keys: usize,
-    /// A fault would make a control no specification, so runs with faults have theirs after the healing.
-    has_controls: bool,
+    file: Arc<RequestFile>,
+    terms: Terms,
 }
 
 impl BatchSource for Load {
@@ -104,9 +109,14 @@ impl BatchSource for Load {
         // The first races count, but only the load has the races with a repeat, and keys that are read late.
         let keys = keys - trials.timed_races().count().min(keys / 2);
         let races = preparation.scenarios.clone().into_iter().cycle().take(keys);
-        if self.has_controls {
-            return Ok(Some(Batch::Races(with_controls(races, Aim::Nothing, trials))));
+        // A fault would make a control no specification, so runs with faults have theirs after the healing.
+        if self.terms.has_faults {
+            return Ok(Some(Batch::Races(Box::new(races.map(|race| (Purpose::Load, race, Aim::Nothing))))));
         }
-        Ok(Some(Batch::Races(Box::new(races.map(|race| (Purpose::Load, race, Aim::Nothing))))))
+        let spec = Specification::of(&self.file, trials);
+        let broken = Analysis::of(&spec, trials, &self.terms).broken_pairs();
+        let is_open = move |race: &Sequence| !broken.contains(&race.pair());
+        let has_open = preparation.scenarios.iter().any(&is_open);
+        Ok(has_open.then(|| Batch::Races(with_controls(races.filter(is_open), Aim::Nothing, trials))))
     }
 }

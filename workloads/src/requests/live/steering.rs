@@ -88,7 +88,7 @@ impl Steering {
 fn races<'s>(spec: &Specification<'_>, scenarios: &'s [Sequence]) -> Vec<(&'s Sequence, RequestStep)> {
     let mut races = BTreeMap::new();
     for race in scenarios.iter().filter(|it| it.racing() == 2) {
-        if is_contested(spec, race) || race.writes[0] == race.writes[1] {
+        if is_contested(spec, race) || race.is_repeat() {
             for &first in &race.writes[..2] {
                 races.entry((without_later_writes(race), first.request)).or_insert((race, first));
             }

@@ -226,7 +226,7 @@ pub(super) fn scenarios(
         let chosen = possible.iter().filter(|it| effects(it) == most).enumerate().filter(is_worthwhile);
         for (rank, (_, prefix)) in chosen.take(PREFIXES_PER_PAIR_MAX).enumerate() {
             let race = sequence(file, &prefix.writes, if known.contains(&pair) { &pair[..1] } else { &pair });
-            if pair[0] == pair[1] && race.writes.len() == 2 && file.requests[pair[0]].may_repeat() {
+            if pair[0] == pair[1] && file.requests[pair[0]].may_repeat() {
                 ranked.push((rank, Sequence { writes: vec![race.writes[0]; 2], ..race.clone() }));
             }
             // Some damage only shows in the next write. That may also hide other damage, so not all races have one.

@@ -71,8 +71,9 @@ pub(super) struct Values {
     pub(super) taken: BTreeMap<Reference, String>,
     /// By name and path. An expired one stays, because it also ends that of a login.
     pub(super) cookies: BTreeMap<(String, String), Cookie<'static>>,
-    /// Whether a setup that has raced with itself has left its values. The first answer counts.
-    pub(super) has_racing_setup: bool,
+    /// What the key had before the first answer to a setup that races with itself. Only that answer leaves values, and
+    /// the other request goes without them, as it does when both are sent at once.
+    pub(super) before_racing_setup: Option<Box<Values>>,
 }
 
 impl Values {

@@ -246,6 +246,10 @@ def lease(key, row, verb, n):
 
 
 def create(key):
+    if KIND == "session":
+        with LOCKS[key]:
+            ROWS[key]["items"] += 1
+        return 200, {}
     if KIND == "welcome":
         with missing_lock(key):
             is_new = key not in ROWS
@@ -279,7 +283,7 @@ def signup(key, row, verb, n):
     return 200, {}
 
 
-binary = total
+binary = session = total
 welcome = signup
 
 
@@ -289,6 +293,9 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_GET(self):
         _, key, verb, *n = self.path.split("/")
+        if KIND == "session":
+            key = self.headers.get("Cookie", f"cart={random.random()}")
+            ROWS.setdefault(key, {"items": 0})
         if verb == "create":
             status, body = create(key)
         elif verb == "get":
@@ -299,6 +306,8 @@ class Handler(BaseHTTPRequestHandler):
             status, body = globals()[KIND](key, ROWS[key], verb, int(n[0]) if n else 1)
         data = body if isinstance(body, bytes) else json.dumps(body).encode()
         self.send_response(status)
+        if KIND == "session":
+            self.send_header("Set-Cookie", f"{key}; Path=/")
         if 300 <= status < 400:
             self.send_header("Location", body)
         self.send_header("Content-Length", str(len(data)))

@@ -91,6 +91,15 @@ fn the_steps_that_belong_with_a_suspect_are_repeated_after_the_lasting_changes()
 }
 
 #[test]
+fn only_the_last_try_gives_the_nodes_their_earlier_uptime() {
+    let (plan, _) = again(&earlier(), &[22_500]);
+    let kills = Vec::from_iter(plan.faults.iter().filter(|step| step.fault == "kill"));
+    let uptimes_ms = Vec::from_iter(kills.windows(2).map(|pair| pair[1].at_ms - pair[0].end_ms()));
+    let (last_ms, others) = uptimes_ms.split_last().unwrap();
+    assert!(*last_ms >= 21_000 && others.iter().all(|ms| *ms < 5_000), "{uptimes_ms:?}");
+}
+
+#[test]
 fn a_long_fault_ends_soon_after_the_time_of_the_violation() {
     let (plan, tries) = again(&earlier(), &[32_000]);
     assert_eq!((tries.steps, plan.faults[1].for_ms), (1, 2_000 + MARGIN_MS));
