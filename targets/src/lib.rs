@@ -30,7 +30,7 @@ mod url;
 use ordeal_core::memory::{self, MemoryTarget};
 
 pub use self::compose::files::{Selection, nearest_stack};
-pub use self::compose::yaml::is_compose_file;
+pub use self::compose::yaml::{is_compose_file, yaml_as_json};
 pub use self::config::Config;
 use self::entry::Kind;
 pub use self::entry::{Entry, OptionSpec};
@@ -45,7 +45,7 @@ pub use self::manifest::requests::{requests_file, set_requests};
 pub use self::manifest::tables::Publish;
 pub use self::programs::stored_version;
 pub use self::starter::write_use_case;
-pub use self::url::URL_ENTRY;
+pub use self::url::{URL_ENTRY, running_service};
 
 /// All targets in Rust. The default target of a workload is the first one that has it as its default workload.
 pub const TARGETS: &[Entry] = &[

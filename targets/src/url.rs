@@ -35,20 +35,32 @@ pub static URL_ENTRY: Entry = Entry {
 
 struct RunningService {
     address: SocketAddr,
-    /// As the user has written it, because a service may accept only one of its names.
-    authority: String,
+    url: String,
 }
 
 fn build(config: &Config) -> Result<Box<dyn Target>, TargetError> {
     let url = config.option(URL_TARGET).unwrap_or_default();
+    Ok(Box::new(RunningService { address: running_service(url)?.0, url: url.to_owned() }))
+}
+
+/// Where the service of `--url` listens, and what all requests to it have.
+///
+/// # Errors
+/// If it is not on this machine.
+pub fn running_service(url: &str) -> Result<(SocketAddr, Service), TargetError> {
     let all = addresses(url).map_err(|why| TargetError::Unsupported(format!("--url {url}: {why}")))?;
     // A server on `localhost` may listen in only one of the two families.
     let listens = |address: &&SocketAddr| {
         all.len() == 1 || TcpStream::connect_timeout(address, CONNECT_TIMEOUT).is_ok()
     };
-    let address = *all.iter().find(listens).unwrap_or(&all[0]);
+    Ok((*all.iter().find(listens).unwrap_or(&all[0]), service(url)?))
+}
+
+/// Its `Host` is as the user has written it, because a service may accept only one of its names.
+fn service(url: &str) -> Result<Service, TargetError> {
     let authority = url.trim_start_matches("http://").trim_end_matches('/').to_owned();
-    Ok(Box::new(RunningService { address, authority }))
+    let service = Service::new(&[("Host".to_owned(), authority)].into(), BTreeMap::new());
+    service.map_err(|error| TargetError::Unsupported(error.to_string()))
 }
 
 /// The addresses that a URL may mean. No name is looked up.
@@ -98,8 +110,7 @@ impl Target for RunningService {
         let Some(client) = workload.http_client(self.address) else {
             return self.client(workload.name(), node);
         };
-        let service = Service::new(&[("Host".to_owned(), self.authority.clone())].into(), BTreeMap::new());
-        Ok(service.map_err(|error| TargetError::Unsupported(error.to_string()))?.around(client))
+        Ok(service(&self.url)?.around(client))
     }
 }
 

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use granit_parser::{Event, Parser, StrInput};
 use ordeal_os::text::invisible;
+use serde_json::Value;
 
 /// The most values and bytes of text, counted with every use of an anchor, and the deepest nesting.
 const SIZE_MAX: usize = 4_000_000;
@@ -129,6 +130,24 @@ impl Node {
 /// Whether the path is that of a Compose file, by its name alone.
 pub fn is_compose_file(path: &Path) -> bool {
     path.extension().is_some_and(|ending| ending == "yaml" || ending == "yml")
+}
+
+/// The first document of a text, as JSON.
+///
+/// # Errors
+/// What is wrong with it, and in which line.
+pub fn yaml_as_json(text: &str) -> Result<Value, String> {
+    Ok(parse(text)?.into_iter().next().map_or(Value::Null, |document| json(document.root)))
+}
+
+fn json(node: Node) -> Value {
+    match node {
+        Node::Null | Node::Tagged(_) => Value::Null,
+        Node::Bare(text) => text.parse().unwrap_or(Value::String(text)),
+        Node::Text(text) => Value::String(text),
+        Node::List(items) => items.into_iter().map(json).collect(),
+        Node::Map(entries) => entries.into_iter().map(|(key, value)| (key, json(value))).collect(),
+    }
 }
 
 /// The documents of a text that are not empty.
