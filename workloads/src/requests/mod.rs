@@ -4,6 +4,7 @@
 //! method of Line-Up (Burckhardt et al., 2010) and Lincheck. The README has the guards that a real service needs.
 
 mod answer;
+pub mod draft;
 mod exact;
 mod file;
 mod judge;

@@ -7,6 +7,7 @@ mod handlers;
 mod input;
 pub(super) mod keys;
 pub(super) mod limit;
+pub(super) mod login;
 mod model;
 mod shell;
 mod syntax;
@@ -42,9 +43,13 @@ pub struct FileError {
 
 impl RequestFile {
     pub(super) fn read(path: &Path) -> Result<Self, FileError> {
+        Self::from_text(path, input::read_text(path))
+    }
+
+    fn from_text(path: &Path, text: Result<String, String>) -> Result<Self, FileError> {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let folder = path.parent().unwrap_or(path);
-        let text = input::read_text(path).map_err(|why| Flaw { line: None, why });
+        let text = text.map_err(|why| Flaw { line: None, why });
         let parsed = text.and_then(|text| Self::parse(&text, folder, &ordeal_os::variables::of_process()));
         let error = |Flaw { line, why }| FileError { file: path.display().to_string(), line, why };
         Ok(RequestFile { name, ..parsed.map_err(error)? })

@@ -127,7 +127,7 @@ pub(super) fn origin_in(url: &str) -> &str {
 }
 
 /// What follows the host, without a last slash.
-pub(super) fn path_in(url: &str) -> &str {
+pub(in crate::requests) fn path_in(url: &str) -> &str {
     without_scheme(url)[origin_in(url).len()..].trim_end_matches('/')
 }
 

@@ -123,7 +123,7 @@ impl RequestClient {
     }
 
     /// The status and the beginning of the body, without secrets.
-    fn quote(&self, answer: &Answer, key: &str) -> OpError {
+    pub(super) fn quote(&self, answer: &Answer, key: &str) -> OpError {
         let text = match self.masked(answer, key) {
             Value::Null => String::new(),
             other => without_markup(&exact::unquoted(&other)),
@@ -132,7 +132,7 @@ impl RequestClient {
     }
 
     /// Sends a request, and once more after a new login if the service has turned it away.
-    async fn send_logged_in(
+    pub(super) async fn send_logged_in(
         &mut self,
         request: &Request,
         key: &str,
@@ -182,7 +182,7 @@ impl RequestClient {
     }
 
     /// The login for this node. It is made if there is none.
-    async fn login(&mut self) -> Result<Values, Failure> {
+    pub(super) async fn login(&mut self) -> Result<Values, Failure> {
         let (session, node) = (Arc::clone(&self.session), self.node);
         if let Some(login) = session.login(Some(node)) {
             return Ok(login);

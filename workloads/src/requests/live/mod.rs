@@ -6,6 +6,7 @@ pub(super) mod jobs;
 mod judging;
 mod learning;
 mod masking;
+pub(super) mod probe;
 mod proof;
 mod racing;
 mod replays;

@@ -1,0 +1,196 @@
+//! Fills in a body for a schema. It has no address, and no id but those of objects that the drafter has created.
+
+use std::sync::LazyLock;
+
+use regex_lite::Regex;
+use serde_json::Value;
+
+use super::node::Node;
+use super::outcome::Skip;
+use super::words::{is_address, is_id, is_name, is_reference, words};
+use crate::requests::file::template::{Part, Template, pattern};
+
+const DEPTH_MAX: usize = 5;
+const VALUES_MAX: usize = 100;
+const TEXT_BYTES_MAX: usize = 500;
+/// The number in a new object. It is small, so that a few writes reach a limit.
+const FIRST_NUMBER: i64 = 5;
+
+/// An example that may be an id, an address or a file.
+static UNSAFE_EXAMPLE: LazyLock<Regex> =
+    LazyLock::new(|| pattern(r"(?i)^[\w+-]*\d[\w-]*$|[/@]|[a-z]\.[a-z]|\d+\.\d+\.\d+\.\d|localhost"));
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// Also for a read.
+    #[default]
+    Create,
+    /// A `PUT` or a `PATCH` of an object. It keeps the name, which may be part of the URL.
+    Edit,
+    Act,
+}
+
+/// Which of the many bodies of a schema is wanted.
+#[derive(Clone, Default)]
+pub(super) struct Recipe<'d> {
+    pub(super) purpose: Purpose,
+    /// The optional fields at the top.
+    pub(super) optional: Vec<&'d str>,
+    /// A field at the top that names the object itself, with its value.
+    pub(super) own: Option<(&'d str, Part)>,
+    /// Which value of an `enum` below the top is taken, in place of its default.
+    pub(super) choice: Option<usize>,
+    pub(super) uses_examples: bool,
+}
+
+/// What a field refers to.
+pub(super) enum Referent {
+    Created(Part),
+    /// An object that the drafter cannot create.
+    Foreign,
+    Nothing,
+}
+
+/// Finds the referent of a field. The flag says whether the field takes an integer.
+pub(super) type Refer<'a> = &'a mut dyn FnMut(&str, bool) -> Referent;
+
+pub(super) fn body(
+    schema: &Node<'_>,
+    name: &str,
+    recipe: &Recipe<'_>,
+    refer: Refer<'_>,
+) -> Result<Template, Skip> {
+    Filler { recipe, refer, values: 0 }.value(schema, name, 0)
+}
+
+struct Filler<'a> {
+    recipe: &'a Recipe<'a>,
+    refer: Refer<'a>,
+    values: usize,
+}
+
+impl Filler<'_> {
+    fn value(&mut self, schema: &Node<'_>, name: &str, depth: usize) -> Result<Template, Skip> {
+        self.values += 1;
+        if schema.is_broken || depth > DEPTH_MAX || self.values > VALUES_MAX || name.len() > TEXT_BYTES_MAX {
+            return Err(Skip::InvalidDescription);
+        }
+        match schema.kind() {
+            "boolean" => Ok(literal(&(schema.get("default") != true).into())),
+            _ if is_address(name, schema) => Err(Skip::OtherHost),
+            "array" if depth == DEPTH_MAX => Ok(vec![text("[]")]),
+            "array" => Ok(enclosed("[", self.value(&schema.child("items"), name, depth + 1)?, "]")),
+            "object" if schema.is_free_map() && self.recipe.purpose != Purpose::Create => {
+                Ok(vec![text("{\"f"), Part::N, text("\": \"v"), Part::N, text("\"}")])
+            }
+            "object" => self.object(schema, depth),
+            _ => self.scalar(schema, name, depth),
+        }
+    }
+
+    fn object(&mut self, schema: &Node<'_>, depth: usize) -> Result<Template, Skip> {
+        let fields = schema.fields();
+        let is_asked = |name: &&str| depth == 0 && self.recipe.optional.contains(name);
+        let mut wanted =
+            Vec::from_iter(fields.keys().copied().filter(|it| schema.requires(it) || is_asked(it)));
+        let wants_name = match self.recipe.purpose {
+            Purpose::Create => !wanted.iter().copied().any(is_name),
+            Purpose::Edit => false,
+            Purpose::Act => wanted.is_empty(),
+        };
+        if depth == 0 && wants_name {
+            wanted.extend(["name", "title", "key"].into_iter().find(|it| fields.contains_key(it)));
+        }
+        let mut members = Vec::new();
+        for name in wanted {
+            let value = self.value(&fields[name], name, depth + 1)?;
+            members.push([literal(&name.into()), vec![text(": ")], value].concat());
+        }
+        Ok(enclosed("{", members.join(&text(", ")), "}"))
+    }
+
+    fn scalar(&mut self, schema: &Node<'_>, name: &str, depth: usize) -> Result<Template, Skip> {
+        let is_number = ["integer", "number"].contains(&schema.kind());
+        let typed = |part| if is_number { vec![part] } else { enclosed("\"", vec![part], "\"") };
+        if let Some((_, own)) = self.recipe.own.as_ref().filter(|(field, _)| *field == name && depth <= 2) {
+            return Ok(typed(own.clone()));
+        }
+        let chosen =
+            self.recipe.choice.filter(|_| depth > 1).map_or(&Value::Null, |at| &schema.get("enum")[at]);
+        let default = if schema.get("enum").is_array() { schema.get("default") } else { &Value::Null };
+        let listed = [schema.get("const"), chosen, default, &schema.get("enum")[0]]
+            .into_iter()
+            .find(|it| is_short(it));
+        if let Some(listed) = listed.filter(|_| !is_id(name)) {
+            return Ok(literal(listed));
+        }
+        let names_object = match (self.refer)(name, is_number) {
+            Referent::Created(part) => return Ok(typed(part)),
+            Referent::Foreign => true,
+            Referent::Nothing => is_id(name) || (is_number && is_reference(name)),
+        };
+        if !is_number {
+            return Ok(self.string(schema, name, names_object));
+        }
+        let bound = |key: &str| schema.get(key).as_f64().map(|it| it as i64);
+        let number =
+            FIRST_NUMBER.min(bound("maximum").unwrap_or(i64::MAX)).max(bound("minimum").unwrap_or(0));
+        match self.recipe.purpose {
+            _ if names_object => Err(Skip::ForeignId),
+            Purpose::Edit | Purpose::Act if number == FIRST_NUMBER => Ok(vec![Part::N]),
+            _ => Ok(literal(&number.into())),
+        }
+    }
+
+    fn string(&self, schema: &Node<'_>, name: &str, names_object: bool) -> Template {
+        let Recipe { purpose, optional, uses_examples, .. } = self.recipe;
+        let is_unique = names_object || is_name(name) || is_reference(name);
+        let example = schema.example();
+        let is_harmless =
+            is_short(example) && example.as_str().is_some_and(|it| !UNSAFE_EXAMPLE.is_match(it));
+        let parts = match (schema.text("format"), purpose) {
+            ("date", _) => vec![text("2031-01-02")],
+            ("date-time", _) => vec![text("2031-01-02T03:04:05Z")],
+            ("uuid" | "uuid4", _) => vec![Part::Uuid { label: self.values.to_string(), is_per_key: false }],
+            _ if *uses_examples && is_harmless && !is_unique => return literal(example),
+            // Any constant could be the name of an existing record, which the service may then overwrite.
+            (_, Purpose::Create) => vec![Part::Key],
+            _ if words(name).contains(&"idempotency".to_owned()) => vec![Part::RequestId],
+            (_, Purpose::Edit) if is_unique && !optional.contains(&name) => vec![Part::Key],
+            _ if is_unique => vec![Part::Key, text("b")],
+            _ => vec![text("t"), Part::N],
+        };
+        enclosed("\"", parts, "\"")
+    }
+}
+
+/// A JSON Patch that replaces one field.
+pub(super) fn patch(field: &str, old: &Value) -> Template {
+    let new = old.as_bool().map_or(vec![text("\"t"), Part::N, text("\"")], |old| literal(&(!old).into()));
+    let members = [literal(&format!("/{field}").into()), vec![text(", \"value\": ")], new].concat();
+    enclosed("[{\"op\": \"replace\", \"path\": ", members, "}]")
+}
+
+fn is_short(value: &Value) -> bool {
+    value.is_number() || value.as_str().is_some_and(|it| it.len() <= TEXT_BYTES_MAX && !it.contains("://"))
+}
+
+fn text(text: &str) -> Part {
+    Part::Text(text.to_owned())
+}
+
+fn enclosed(start: &str, inner: Template, end: &str) -> Template {
+    [vec![text(start)], inner, vec![text(end)]].concat()
+}
+
+/// A scalar from the document or the service, with escapes for all that could begin a placeholder or a line.
+fn literal(scalar: &Value) -> Template {
+    let mut escaped = String::new();
+    for unit in scalar.to_string().encode_utf16() {
+        match u8::try_from(unit) {
+            Ok(byte @ b' '..=b'~') if !b"{}".contains(&byte) => escaped.push(byte.into()),
+            _ => escaped += &format!("\\u{unit:04x}"),
+        }
+    }
+    vec![Part::Text(escaped)]
+}

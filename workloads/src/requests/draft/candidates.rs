@@ -1,0 +1,211 @@
+//! The reads and writes that are tried on an object.
+//!
+//! An edit becomes writes of different fields, and a free map gets a new field with each write. These show lost updates.
+
+use serde_json::Value;
+
+use super::body::{Purpose, Recipe, patch};
+use super::catalog::{Resource, collection, holes};
+use super::document::{HOLE, Operation};
+use super::node::Node;
+use super::objects::{Object, Objects, RANDOM_ID_CHARS_MIN};
+use super::outcome::Outcome;
+use super::step::{Names, Step};
+use super::words::{forbidden, is_address, is_id, is_name, is_plain, is_sweeping, noun, optional};
+use crate::requests::file::Kind;
+use crate::requests::file::template::{Part, Place, Template};
+
+/// The most optional fields that are tried for an edit, and for another write.
+const EDITED_FIELDS_MAX: usize = 8;
+const OTHER_FIELDS_MAX: usize = 4;
+/// The positions in a nested `enum` that are tried. The first is usually the initial state.
+const CHOICES: [usize; 3] = [1, 2, 3];
+
+#[derive(Clone)]
+pub(super) struct Candidate<'d> {
+    /// The first that the service accepts is kept. They differ in examples, or in naming the object by its id.
+    pub(super) alternatives: Vec<Step>,
+    /// The step of its path after the object. A read shows the writes with its own topic, or all if it has none.
+    pub(super) topic: Option<&'d str>,
+    /// The setups of the other objects to which it refers.
+    pub(super) setups: Vec<Step>,
+    /// For a write of one optional field, whether that is a free map. Few of each sort are kept.
+    pub(super) is_map: Option<bool>,
+}
+
+pub(super) struct Candidates<'a, 'd> {
+    pub(super) objects: &'a mut Objects<'d>,
+    pub(super) resource: &'d Resource<'d>,
+    pub(super) object: &'a Object,
+    pub(super) names: Names,
+}
+
+impl<'d> Candidates<'_, 'd> {
+    /// The first is that of the object itself, or else of its parent.
+    pub(super) fn reads(&mut self) -> Vec<Candidate<'d>> {
+        let catalog = self.objects.catalog;
+        let shape = self.resource.shape;
+        let list = collection(shape);
+        let mut showing = [shape, list, &list[..list.len() - 1]].into_iter().filter(|it| holes(it) > 0);
+        let main = showing.find_map(|it| catalog.find("GET", it));
+        let mut reads =
+            Vec::from_iter(main.map(|it| self.candidate(Kind::Read, it, "", vec![Template::new()])));
+        for operation in catalog.operations.iter().filter(|it| it.is_read()) {
+            let required = operation
+                .parameters
+                .iter()
+                .filter(|it| it.text("in") == "query" && it.get("required") == true);
+            let required = Vec::from_iter(required.map(|it| it.text("name")));
+            let is_filter = |it: &str| is_plain(it) && is_id(it) && noun(it) == self.resource.noun;
+            let query = match (operation.shape.strip_prefix(shape), &required[..], self.object.values.last())
+            {
+                (Some(rest @ ([_] | [_, _])), [], _) if holes(rest) == 0 => Template::new(),
+                (None, [name], Some(id))
+                    if operation.method == "GET" && holes(&operation.shape) == 0 && is_filter(name) =>
+                {
+                    vec![Part::Text(format!("?{name}=")), id.clone()]
+                }
+                _ => continue,
+            };
+            if let Ok(body) = self.objects.body(operation, shape, &Recipe::default(), &mut Vec::new()) {
+                let mut read = self.candidate(Kind::Read, operation, "", vec![body]);
+                read.alternatives.iter_mut().for_each(|it| it.url.extend(query.clone()));
+                read.topic = read.topic.filter(|_| operation.method == "GET");
+                reads.push(read);
+            }
+        }
+        reads
+    }
+
+    /// `read` is the first read, which a scout has sent.
+    pub(super) fn writes(&mut self, operation: &'d Operation<'d>, read: &Step) -> Vec<Candidate<'d>> {
+        let shown = self.objects.scouts[1].answers.get(&read.name).cloned();
+        let mut writes = match (operation.schema(), &shown) {
+            (Some(schema), Some(shown)) if schema.child("items").fields().contains_key("op") => {
+                self.patches(operation, schema, &shown.body)
+            }
+            _ => self.recipes(operation).iter().filter_map(|it| self.write(operation, it)).collect(),
+        };
+        let is_conditional =
+            operation.parameters.iter().any(|it| it.text("name").eq_ignore_ascii_case("if-match"));
+        let replaces = operation.method == "PUT" && operation.shape == self.resource.shape;
+        if is_conditional && replaces && shown.is_some_and(|it| it.etag.is_some()) {
+            for step in writes.iter_mut().flat_map(|it| &mut it.alternatives) {
+                step.headers
+                    .push(("If-Match".to_owned(), vec![read.answer(Place::Header("ETag".to_owned()))]));
+            }
+        }
+        writes
+    }
+
+    fn patches(
+        &mut self,
+        operation: &'d Operation<'d>,
+        schema: &Node<'_>,
+        shown: &Value,
+    ) -> Vec<Candidate<'d>> {
+        let is_free = |name: &str| {
+            !is_name(name) && !is_id(name) && !is_address(name, schema) && forbidden(name).is_none()
+        };
+        let fields =
+            shown.as_object().into_iter().flatten().filter(|(name, _)| is_plain(name) && is_free(name));
+        let fields = fields.filter(|(_, old)| old.is_null() || old.is_string() || old.is_boolean());
+        let write = |(name, old): (&String, _)| Candidate {
+            is_map: Some(false),
+            ..self.candidate(Kind::Write, operation, name, vec![patch(name, old)])
+        };
+        fields.take(EDITED_FIELDS_MAX).map(write).collect()
+    }
+
+    fn recipes(&self, operation: &Operation<'d>) -> Vec<Recipe<'d>> {
+        let is_edit = ["PUT", "PATCH"].contains(&operation.method) && operation.shape.ends_with(&[HOLE]);
+        let mut plain =
+            Recipe { purpose: if is_edit { Purpose::Edit } else { Purpose::Act }, ..Recipe::default() };
+        let Some(schema) = operation.schema() else { return vec![plain] };
+        let id = self.object.field("id").map(|(part, _)| part);
+        if let Some(field) = self.resource.field_in(operation) {
+            let value =
+                if is_id(field) { id.or(self.object.values.last().cloned()) } else { Some(Part::Key) };
+            return vec![Recipe { own: value.map(|it| (field, it)), ..plain }];
+        }
+        if operation.shape == self.resource.shape {
+            plain.own = id.map(|it| ("id", it));
+        }
+        let mut fields = optional(schema);
+        fields.retain(|(name, _)| !is_sweeping(name));
+        fields.sort_by_key(|(name, it)| {
+            (!it.is_free_map(), is_name(name) || is_id(name), it.kind() != "string")
+        });
+        fields.truncate(if is_edit { EDITED_FIELDS_MAX } else { OTHER_FIELDS_MAX });
+        let required = Vec::from_iter(schema.fields().into_iter().filter(|(name, _)| schema.requires(name)));
+        let has_choice = |it: &Node<'_>| {
+            it.fields().iter().any(|(name, own)| it.requires(name) && own.get("enum").is_array())
+        };
+        let single = fields.iter().map(|(name, _)| Recipe { optional: vec![name], ..plain.clone() });
+        if is_edit && !fields.is_empty() {
+            single.collect()
+        } else if required.iter().any(|(_, it)| has_choice(it)) {
+            CHOICES.map(|at| Recipe { choice: Some(at), ..plain.clone() }).into()
+        } else if required.is_empty() && fields.len() > 1 {
+            // The document may have forgotten `required`.
+            let all = Recipe { optional: fields.iter().map(|(name, _)| *name).collect(), ..plain.clone() };
+            [plain.clone(), all].into_iter().chain(single).collect()
+        } else {
+            std::iter::once(plain.clone()).chain(single.filter(|_| required.is_empty())).collect()
+        }
+    }
+
+    fn write(&mut self, operation: &'d Operation<'d>, recipe: &Recipe<'d>) -> Option<Candidate<'d>> {
+        let mut setups = self.object.setups.clone();
+        let mut bodies = Vec::new();
+        for uses_examples in [false, true] {
+            let recipe = Recipe { uses_examples, ..recipe.clone() };
+            match self.objects.body(operation, self.resource.shape, &recipe, &mut setups) {
+                Ok(body) => bodies.push(body),
+                Err(skip) if recipe.optional.is_empty() => {
+                    self.objects.record(operation.index, Outcome::Skipped(skip))
+                }
+                Err(_) => {}
+            }
+        }
+        bodies.dedup();
+        let field = if let [field] = recipe.optional[..] { field } else { "" };
+        let is_map = operation.schema().and_then(|it| it.fields().get(field).map(Node::is_free_map));
+        setups.drain(..self.object.setups.len());
+        (!bodies.is_empty()).then(|| Candidate {
+            setups,
+            is_map,
+            ..self.candidate(Kind::Write, operation, field, bodies)
+        })
+    }
+
+    fn candidate(
+        &mut self,
+        kind: Kind,
+        operation: &'d Operation<'d>,
+        field: &str,
+        bodies: Vec<Template>,
+    ) -> Candidate<'d> {
+        let below = operation.shape.strip_prefix(self.resource.shape);
+        let rest = below.unwrap_or(&operation.shape[operation.shape.len().saturating_sub(1)..]);
+        let verb = if kind == Kind::Read { "get".to_owned() } else { operation.method.to_lowercase() };
+        let name = self.names.fresh(&[&[&*verb], rest, &[field]].concat());
+        let values = &self.object.values;
+        let mut namings = vec![values.clone()];
+        // One route may want the name, and the next the id. A short id could be the name of somebody else's object.
+        let id = self
+            .object
+            .field("id")
+            .filter(|(_, id)| id.as_str().is_some_and(|it| it.len() >= 2 * RANDOM_ID_CHARS_MIN));
+        if let Some((id, _)) = id.filter(|(id, _)| below.is_some() && !values.contains(id)) {
+            namings.push([&values[..values.len() - 1], &[id]].concat());
+        }
+        let steps = bodies.into_iter().flat_map(|body| {
+            Vec::from_iter(
+                namings.iter().map(|values| Step::new(&name, kind, operation, values, body.clone())),
+            )
+        });
+        let topic = below.and_then(|rest| rest.first().copied());
+        Candidate { alternatives: steps.collect(), topic, setups: Vec::new(), is_map: None }
+    }
+}

@@ -1,0 +1,165 @@
+//! Drafts files of requests from an OpenAPI document, by trying its operations on the service.
+//!
+//! It writes only to objects that it has created: `catalog` chooses the operations, `objects` proves that an object is
+//! new, and `body` fills in no other id. It blocks, so it must not be called from an asynchronous task.
+
+mod body;
+mod candidates;
+mod catalog;
+mod document;
+mod node;
+mod objects;
+mod outcome;
+mod sender;
+mod step;
+#[cfg(test)]
+mod tests;
+mod trial;
+mod words;
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use self::candidates::Candidates;
+use self::catalog::{Catalog, Resource};
+use self::document::Operation;
+use self::objects::Objects;
+pub use self::outcome::{DraftError, Outcome, Skip, Write};
+use self::sender::Sender;
+use self::step::{Names, one_line};
+use self::trial::{Trial, Tried};
+pub use super::file::login::Login;
+pub use super::live::probe::Endpoint;
+use super::live::probe::Probe;
+
+/// An object with more writes gets several files, because pairs grow with the square of their number.
+const WRITES_PER_FILE_MAX: usize = 7;
+
+/// A file of requests.
+#[derive(Debug)]
+pub struct Draft {
+    /// Its name, without a folder.
+    pub name: String,
+    /// Its text, which begins with the login.
+    pub text: String,
+}
+
+/// The result of [`draft`].
+#[derive(Debug)]
+pub struct Drafting {
+    /// The files.
+    pub drafts: Vec<Draft>,
+    /// All writes of the document.
+    pub writes: Vec<Write>,
+    /// How many requests were sent.
+    pub requests: usize,
+    /// Why it has ended early.
+    pub halt: Option<DraftError>,
+}
+
+/// The writes of a document, each planned or skipped. Nothing is sent.
+///
+/// # Errors
+/// If it is not an OpenAPI document.
+pub fn preview(document: &Value) -> Result<Vec<Write>, DraftError> {
+    let operations = document::operations(document)?;
+    Ok(writes(&operations, &Catalog::new(&operations).outcomes))
+}
+
+/// Tries the planned writes on the service, in which their records stay.
+///
+/// # Errors
+/// If it is not an OpenAPI document, or the login fails.
+pub fn draft(document: &Value, endpoint: &Endpoint, login: &Login) -> Result<Drafting, DraftError> {
+    let operations = document::operations(document)?;
+    let catalog = Catalog::new(&operations);
+    let probe = Probe::log_in(endpoint, login.file.clone()).map_err(DraftError::Service)?;
+    let names = Names(login.file.requests.iter().map(|it| it.name.clone()).collect());
+    let mut objects = Objects::new(&catalog, Sender::new(probe, login.blank().clone()), names);
+    let mut file_names = Names::default();
+    let mut drafts = Vec::new();
+    for resource in &catalog.resources {
+        match try_object(&mut objects, resource) {
+            Ok((trial, tried)) => {
+                for text in files(&mut objects, login, &trial, tried) {
+                    drafts.push(Draft { name: file_names.fresh(resource.shape) + ".http", text });
+                }
+            }
+            Err(skip) => catalog
+                .writes(resource)
+                .iter()
+                .for_each(|it| objects.record(it.index, Outcome::Skipped(skip))),
+        }
+    }
+    // What is still planned had only optional fields with the ids of other objects.
+    let untried = objects.outcomes.iter_mut().filter(|it| **it == Outcome::Planned);
+    untried.for_each(|it| *it = Outcome::Skipped(Skip::ForeignId));
+    let Sender { sent, halt, .. } = objects.sender;
+    Ok(Drafting { drafts, writes: writes(&operations, &objects.outcomes), requests: sent, halt })
+}
+
+fn writes(operations: &[Operation<'_>], outcomes: &[Outcome]) -> Vec<Write> {
+    let write = |it: &Operation<'_>| Write {
+        route: one_line(&format!("{} {}", it.method, it.path)),
+        outcome: match &outcomes[it.index] {
+            Outcome::Refused(error) => Outcome::Refused(one_line(error)),
+            other => other.clone(),
+        },
+    };
+    operations.iter().filter(|it| !it.is_read()).map(write).collect()
+}
+
+fn try_object<'d>(
+    objects: &mut Objects<'d>,
+    resource: &'d Resource<'d>,
+) -> Result<(Trial<'d>, Vec<Tried<'d>>), Skip> {
+    let catalog = objects.catalog;
+    let object = objects.make(resource).ok_or(Skip::NoObject)?;
+    let mut candidates = Candidates { names: objects.names.clone(), objects, resource, object: &object };
+    let reads = candidates.reads();
+    let Objects { sender, scouts, .. } = &mut *candidates.objects;
+    // A shared parent would show the objects of all keys.
+    let shares = catalog.find("GET", resource.shape).is_some();
+    let trial = Trial::begin(sender, &object, &reads, shares);
+    let mut trial = trial.or_else(|_| Trial::begin(sender, &object, &reads, false))?;
+    let _ = sender.send(&mut scouts[1], &trial.reads[0].step);
+    let writes =
+        catalog.writes(resource).into_iter().flat_map(|it| candidates.writes(it, &trial.reads[0].step));
+    let writes = writes.collect();
+    let tried = trial.run(&mut objects.sender, writes);
+    Ok((trial, tried))
+}
+
+/// The texts of an object's files. The first has the writes that have failed, as comments.
+fn files(objects: &mut Objects<'_>, login: &Login, trial: &Trial<'_>, tried: Vec<Tried<'_>>) -> Vec<String> {
+    let (mut kept, mut failed): (Vec<_>, Vec<_>) =
+        tried.into_iter().partition(|it| it.outcome == Outcome::Drafted);
+    failed.iter().for_each(|it| objects.record(it.step.operation, it.outcome.clone()));
+    failed.retain(|it| kept.iter().all(|other| other.step.operation != it.step.operation));
+    failed.dedup_by_key(|it| it.step.operation);
+    kept.sort_by_key(|it| it.candidate.topic);
+    let count = kept.len().div_ceil(WRITES_PER_FILE_MAX).max(1);
+    let mut texts = Vec::new();
+    for writes in kept.chunks(kept.len().div_ceil(count).max(1)) {
+        let mut names = BTreeSet::new();
+        let setups = trial.setups.iter().chain(writes.iter().flat_map(|it| &it.candidate.setups));
+        let reads = BTreeSet::from_iter(writes.iter().flat_map(|it| &it.reads).chain([&0]));
+        let reads = reads.into_iter().map(|at| &trial.reads[*at].step);
+        let steps = setups.chain(writes.iter().map(|it| &it.step)).chain(reads);
+        let mut text = login.text.clone();
+        text.extend(steps.filter(|it| names.insert(&it.name)).map(|it| it.block(None)));
+        text.extend(failed.drain(..).map(|it| match &it.outcome {
+            Outcome::Refused(error) => it.step.block(Some(error)),
+            _ => it.step.block(Some("no read shows an effect")),
+        }));
+        let outcome = login
+            .check(&text)
+            .map_or_else(|error| Outcome::Unusable(one_line(&error.to_string())), |()| Outcome::Drafted);
+        writes.iter().for_each(|it| objects.record(it.step.operation, outcome.clone()));
+        if outcome == Outcome::Drafted {
+            texts.push(text.trim_start().to_owned());
+        }
+    }
+    texts
+}
