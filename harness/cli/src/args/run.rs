@@ -41,7 +41,7 @@ pub(crate) struct RunArgs {
     pub(crate) load: Option<String>,
     /// Race the requests of this `.http` file. The results must be those of one request at a time
     #[arg(long, value_name = "FILE", conflicts_with_all = ["workload", "load"])]
-    pub(crate) requests: Option<PathBuf>,
+    pub(crate) requests: Vec<PathBuf>,
     /// Send the requests to this running service. It must be on this machine, gets no faults, and keeps the records
     #[arg(long, requires = "requests", conflicts_with_all = ["workload", "load", "target", "plan", "stages", "speed"])]
     pub(crate) url: Option<String>,
@@ -110,7 +110,7 @@ pub(crate) struct RunArgs {
     /// Ask whether the violation of this run is gone: try only the faults or the races that led to it, many times
     #[arg(long, value_name = "RUN", conflicts_with_all = ["plan", "workload", "load", "url", "faults", "stages", "upgrade", "known"])]
     pub(crate) again: Option<PathBuf>,
-    /// Print the plan and exit
+    /// Print the plan, or the writes of an OpenAPI document, and exit
     #[arg(long)]
     pub(crate) dry_run: bool,
     /// End the load soon after the first violation, or only after one of the anomalies named
@@ -233,7 +233,7 @@ impl RunArgs {
         request.workload = self.workload.clone();
         request.plan = self.plan.clone();
         request.load = self.load.clone();
-        request.requests = self.requests.clone();
+        request.requests = self.requests.first().cloned();
         request.known = self.known.clone();
         request.known_to_campaign = self.known_to_campaign.clone();
         request.stores = self.store.clone();

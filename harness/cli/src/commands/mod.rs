@@ -9,6 +9,7 @@ pub(crate) mod check;
 pub(crate) mod client;
 pub(crate) mod crash_test;
 pub(crate) mod doctor;
+mod drafts;
 pub(crate) mod export;
 pub(crate) mod fault;
 pub(crate) mod generate;

@@ -8,6 +8,7 @@ use ordeal_planner::{PlanError, RunRequest, manifest_of};
 use ordeal_targets::{build_images, nearest_stack};
 use ordeal_test::stacks::run_stack;
 
+use super::drafts::Inputs;
 use crate::args::{RunArgs, UpArgs};
 use crate::events::{events, show};
 use crate::exit::{print, print_data, print_verdict, usage};
@@ -20,6 +21,9 @@ ordeal: this shell is in the cluster's network. Leave it (exit, or Ctrl-D) to st
     ordeal inject 'partition(NAME)'     ordeal heal          ordeal exec NAME -- ls";
 
 pub(crate) fn main(args: &RunArgs) -> anyhow::Result<u8> {
+    if let Some(inputs) = Inputs::of(&args.requests, args.url.as_deref())? {
+        return Ok(inputs.run(args.dry_run)? as u8);
+    }
     let request = match &args.again {
         Some(run) => again::request(run, args.request())?,
         None => args.request(),

@@ -23,6 +23,7 @@ use tokio::sync::watch;
 
 use self::rehearsal::{Rehearsed, rehearse};
 use super::client::PROTOCOL_BROKEN;
+use super::drafts::Inputs;
 use crate::args::TargetCheckArgs;
 use crate::events::events;
 use crate::exit::{print, print_wrapped};
@@ -34,6 +35,9 @@ const ELECTION_MAX: Duration = Duration::from_secs(15);
 const POLL_PAUSE: Duration = Duration::from_millis(200);
 
 pub(crate) fn check(args: &TargetCheckArgs) -> anyhow::Result<Exit> {
+    if let Some(inputs) = Inputs::of(&args.requests, args.url.as_deref())? {
+        return inputs.draft();
+    }
     let read = |target: &PathBuf| Selection::find(target, &[], &args.without.services)?.read(target);
     let manifest = args.target.as_ref().map(read).transpose().map_err(|e| Error::Usage(e.to_string()))?;
     let workload = args.workload.as_deref();
@@ -170,12 +174,12 @@ fn resolved(args: &TargetCheckArgs, workload: Option<&str>) -> anyhow::Result<Re
     let mut request = RunRequest::default();
     let path = args.target.as_ref().map(|path| path.display().to_string());
     request.target = path.map(|path| if path.contains('/') { path } else { format!("./{path}") });
-    request.requests = args.requests.clone();
+    request.requests = args.requests.first().cloned();
     (request.faults, request.seed) = (Some("none".to_owned()), Some(1));
     (request.options, request.binary) = (args.options.clone(), args.binary.clone());
     request.without = args.without.services.clone();
     request.use_running_service(args.url.as_deref());
-    match workload.filter(|_| args.requests.is_none()) {
+    match workload.filter(|_| args.requests.is_empty()) {
         // A system without clients is only started. Its plan needs a load, which is not run.
         Some(Plan::COMMAND) => request.load = Some("true".to_owned()),
         workload => {

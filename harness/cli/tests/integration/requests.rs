@@ -1,6 +1,7 @@
 //! `ordeal run --requests`, on a service with a login whose traits are either correct but awkward, or a bug.
 
 mod controls;
+mod drafts;
 mod notes;
 mod secrets;
 mod slow;

@@ -1,0 +1,126 @@
+//! Drafts from an OpenAPI document, on a service that has records of its own.
+
+use std::collections::BTreeMap;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::sync::{Arc, Mutex};
+
+use serde_json::{Value, json};
+
+use crate::common::Folder;
+
+const DOCUMENT: &str = include_str!("shop.yaml");
+const LOGIN: &str = "# @header X-Token: {{login.response.body.$.token}}\n### login\n# @once\nPOST /login\n";
+
+/// The records by their paths, and each write that has come, with its body.
+#[derive(Default)]
+struct Shop {
+    records: BTreeMap<String, Value>,
+    writes: Vec<String>,
+}
+
+impl Shop {
+    fn answer(&mut self, method: &str, path: &str, body: &Value) -> (u16, Value) {
+        let named =
+            self.records.iter().find(|(_, it)| it["name"] == body["name"]).map(|(path, _)| path.clone());
+        match (method, path, named) {
+            ("POST", "/v1/items", None) => {
+                let id = self.writes.len() + 1;
+                // Its `id` is that of another record.
+                let item = json!({ "id": 1, "ref": id, "name": body["name"] });
+                self.records.insert(format!("/v1/items/{id}"), item.clone());
+                (201, item)
+            }
+            ("POST", "/v1/items/bump", Some(path)) => {
+                let item = self.records.entry(path).or_default();
+                item["count"] = (item["count"].as_u64().unwrap_or(0) + 1).into();
+                (200, Value::Null)
+            }
+            ("POST", "/v1/carts", _) => (201, self.records["/v1/carts/1"].clone()),
+            ("GET", ..) if self.records.contains_key(path) => (200, self.records[path].clone()),
+            ("DELETE", ..) if self.records.remove(path).is_some() => (200, Value::Null),
+            ("PATCH", ..) if body["colour"] == "#{{red}}" && self.records.contains_key(path) => {
+                self.records.get_mut(path).unwrap()["colour"] = body["colour"].clone();
+                (200, Value::Null)
+            }
+            _ => (404, json!("no\n### evil\nDELETE /v1/items {{a}} \u{1b}[2J")),
+        }
+    }
+
+    fn serve(&mut self, mut stream: &TcpStream) {
+        let mut reader = BufReader::new(stream);
+        let head = Vec::from_iter((&mut reader).lines().map(Result::unwrap).take_while(|it| !it.is_empty()));
+        let length = head.iter().find_map(|it| it.strip_prefix("content-length: ")?.parse().ok());
+        let body = serde_json::from_reader(reader.take(length.unwrap_or(0))).unwrap_or(Value::Null);
+        let [method, path, _] = Vec::from_iter(head[0].split(' '))[..] else { return };
+        if method != "GET" {
+            self.writes.push(format!("{method} {path} {body}"));
+        }
+        let (status, answer) = match path {
+            "/openapi" => (200, DOCUMENT.into()),
+            "/moved" => (307, Value::Null),
+            "/login" => (200, json!({ "token": "s3ss10n-t0ken" })),
+            _ if !head.contains(&"x-token: s3ss10n-t0ken".to_owned()) => (401, Value::Null),
+            _ => self.answer(method, path, &body),
+        };
+        let text = answer.as_str().map_or(answer.to_string(), str::to_owned);
+        let headers = format!("location: /openapi\r\nconnection: close\r\ncontent-length: {}", text.len());
+        write!(stream, "HTTP/1.1 {status} X\r\n{headers}\r\n\r\n{text}").unwrap();
+    }
+}
+
+fn start() -> (String, Arc<Mutex<Shop>>) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let records =
+        ["items", "shelves", "carts"].map(|it| (format!("/v1/{it}/1"), json!({ "id": 1, "name": "old" })));
+    let shop = Arc::new(Mutex::new(Shop { records: records.into(), ..Shop::default() }));
+    let served = Arc::clone(&shop);
+    std::thread::spawn(move || listener.incoming().for_each(|it| served.lock().unwrap().serve(&it.unwrap())));
+    (url, shop)
+}
+
+#[test]
+fn drafts_work_and_leave_the_records_of_the_service_unchanged() {
+    let (url, shop) = start();
+    let before = shop.lock().unwrap().records.clone();
+    let folder = Folder::with(&[("login.http", LOGIN)]);
+    let printed =
+        folder.call(&format!("target check --requests {url}/openapi --requests login.http --url {url}"));
+    let printed = printed.exits(0).begins("3 of 12 writes drafted").logs("may send mail");
+    assert!(!printed.stdout.contains('\u{1b}'), "{printed}");
+    let file = printed.stdout.rsplit(' ').nth(2).unwrap();
+    let draft = folder.read(file);
+    assert!(
+        draft.starts_with(LOGIN) && draft.contains("# This write is left out: HTTP 404 no ### evil"),
+        "{draft}"
+    );
+    folder.call(&format!("target check --requests {file} --url {url}")).exits(0).prints("post-bump");
+
+    let shop = shop.lock().unwrap();
+    assert!(before.iter().all(|(path, record)| shop.records.get(path) == Some(record)));
+    for foreign in
+        ["/1 ", "/1/", "DELETE /v1/items ", "shel", "except", "old", "callback", "webhooks", "move"]
+    {
+        assert!(shop.writes.iter().all(|it| !it.contains(foreign)), "{foreign}: {:#?}", shop.writes);
+    }
+}
+
+#[test]
+fn a_dry_run_and_the_errors_send_no_write() {
+    let (url, shop) = start();
+    let swagger = r#"{"swagger": "2.0", "basePath": "/v2", "paths": {"/a/{b}": {"put": {}, "delete": 7}}}"#;
+    let folder = Folder::with(&[("shop.yaml", DOCUMENT), ("old.json", swagger), ("other.json", "{}")]);
+    let call = |command: &str| folder.call(&format!("{command} --url {url}"));
+    call("run --dry-run --requests shop.yaml")
+        .exits(0)
+        .begins("7 of 12 writes would be tried")
+        .prints("records that existed before:\n  DELETE /v1/items\n")
+        .prints("another document:\n  POST /v1/items/{item}/move\n");
+    call("run --dry-run --requests old.json").exits(0).begins("1 of 2 writes").prints("PUT /v2/a/{b}");
+    call("run --requests shop.yaml").exits(2).logs("ordeal target check --requests shop.yaml");
+    call("target check --requests other.json").exits(2).logs("not an OpenAPI document");
+    call(&format!("target check --requests {url}/moved")).exits(2).logs("307");
+    call("target check --requests http://example.invalid/a.json").exits(2).logs("no other host");
+    assert!(shop.lock().unwrap().writes.is_empty());
+}
