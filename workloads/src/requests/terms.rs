@@ -28,6 +28,8 @@ pub(super) struct Terms {
     pub(super) known: Vec<[usize; 2]>,
     /// The same for the races of a request with itself that have one request id.
     pub(super) known_repeats: Vec<[usize; 2]>,
+    /// The pairs that it names without an anomaly. Of the others, a request that fails is another violation.
+    pub(super) known_wholly: Vec<[usize; 2]>,
     /// The pairs of which it only accepts that their requests fail.
     pub(super) failing: Vec<[usize; 2]>,
     /// Its other causes, such as `lost-write`. The judge of the run accepts those, or else its campaign.
@@ -58,6 +60,16 @@ impl Terms {
     pub(super) fn is_known(&self, race: &Sequence) -> bool {
         let known = if race.is_repeat() { &self.known_repeats } else { &self.known };
         known.contains(&race.pair())
+    }
+
+    /// Whether `--known` accepts that no order explains a key with these requests.
+    pub(super) fn accepts_state(&self, race: &Sequence) -> bool {
+        race.racing() == 2 && !race.is_repeat() && self.is_known(race)
+    }
+
+    /// Whether a pass needs no races of this pair, because it is known.
+    pub(super) fn skips(&self, pair: [usize; 2]) -> bool {
+        self.known.contains(&pair) && !self.again.contains_key(&pair)
     }
 
     /// The only races of this pair that count for `--again`. If there are none, any race counts.
@@ -106,8 +118,10 @@ impl Terms {
             match cause.anomaly() {
                 Some(FAILED_REQUEST) => terms.failing.push(pair),
                 Some(REPEATED_EFFECT) => terms.known_repeats.push(pair),
+                Some(_) if is_state_asked(plan, cause) => {}
                 Some(_) => terms.known.push(pair),
                 None => {
+                    terms.known_wholly.push(pair);
                     terms.known.push(pair);
                     terms.known_repeats.push(pair);
                 }
@@ -122,7 +136,6 @@ impl Terms {
             let witness = requests.as_ref().and_then(|it| Sequence::of_names(file, it));
             terms.witnesses.extend(witness.filter(|it| it.racing() == 2));
         }
-        terms.known.retain(|pair| !terms.again.contains_key(pair));
         Ok(terms)
     }
 }
@@ -131,6 +144,13 @@ impl Terms {
 pub fn is_race(cause: &KnownCause) -> bool {
     let is_own = |anomaly: &str| RULES.all().any(|rule| rule.anomalies.contains(&anomaly));
     cause.anomaly().is_none_or(|anomaly| is_own(anomaly) && cause.has_line())
+}
+
+/// Whether `--again` asks about a wrong state of this pair. One race can show that under several names.
+fn is_state_asked(plan: &Plan, cause: &KnownCause) -> bool {
+    let asked = plan.settings.asked.iter().flatten();
+    let mut of_state = asked.filter(|it| ![FAILED_REQUEST, REPEATED_EFFECT].contains(&&*it.anomaly));
+    of_state.any(|it| KnownCause::after(it.clone(), None).pair() == cause.pair())
 }
 
 fn pair_of(file: &RequestFile, cause: &KnownCause) -> Option<[usize; 2]> {

@@ -99,7 +99,6 @@ impl<'t> Analysis<'t> {
             trials,
             terms,
         };
-        let repair_time = terms.interrupts_commits.then_some(terms.patience);
         let mut wanted = BTreeSet::new();
         let mut repeats = repeats::find(spec, trials);
         for trial in trials.all.iter().filter(|it| is_judged(spec, it) && is_wanted(it)) {
@@ -125,7 +124,7 @@ impl<'t> Analysis<'t> {
                 (Some(_), Some(_)) if trial.purpose == Purpose::Known => {}
                 (Some(_), Some(_)) => analysis.unreplayed.push(trial),
                 (Some(symptom), None) => {
-                    analysis.suspects.push(Suspect::of(spec, case, symptom, repair_time));
+                    analysis.suspects.push(Suspect::of(spec, case, symptom, terms));
                 }
             }
             wanted.extend(missing);
@@ -339,8 +338,7 @@ impl<'t> Analysis<'t> {
 
     /// `faults`: from when to when each was in force.
     pub(super) fn conclude(&self, faults: &[(u64, u64)]) -> Conclusion<'_, 't> {
-        let mut rest =
-            Vec::from_iter(self.suspects.iter().filter(|it| it.case.trial.purpose == Purpose::Load));
+        let mut rest = Vec::from_iter(self.suspects.iter().filter(|it| it.counts));
         let mut violations = Vec::new();
         let mut confirmed = Vec::new();
         for Retried { example, proof } in &self.retried {
@@ -405,6 +403,7 @@ impl<'t> Analysis<'t> {
         if violations.is_empty() && rest.is_empty() {
             rest.extend(self.suspects.iter().filter(|it| {
                 it.case.trial.purpose == Purpose::Again
+                    && !self.terms.is_known(&it.case.trial.scenario())
                     && (it.fits_no_order() || it.symptom.is_blocked_write())
             }));
         }

@@ -84,7 +84,7 @@ pub(in crate::requests) fn races(analysis: &Analysis<'_>) -> BTreeMap<[usize; 2]
     }
     races.retain(|pair, _| pair.iter().any(|&it| spec.file.requests[it].kind == Kind::Write));
     races.extend(spec.samples.keys().filter(|it| spec.is_race_of_setups(it)).map(|it| (it.pair(), 0)));
-    races.retain(|pair, _| !analysis.terms.known.contains(pair) && analysis.terms.needed(*pair).is_some());
+    races.retain(|pair, _| !analysis.terms.skips(*pair) && analysis.terms.needed(*pair).is_some());
     for case in analysis.cases_of_load().filter(|case| is_race(analysis, case)) {
         races.entry(case.pair()).and_modify(|count| *count += 1);
     }
@@ -109,7 +109,7 @@ impl Pairs {
             let is_open = || analysis.lacks.iter().any(|lack| lack.sequence.pair() == pair);
             let outcome = match races.get(&pair) {
                 _ if broken.contains(&pair) => Outcome::Broken,
-                _ if analysis.terms.known.contains(&pair) => Outcome::Known,
+                _ if analysis.terms.skips(pair) => Outcome::Known,
                 _ if unconfirmed.contains(&pair) && is_open() => Outcome::Untried,
                 _ if unconfirmed.contains(&pair) => Outcome::Unconfirmed,
                 _ if unjudged.contains(&pair) => Outcome::Unjudged,

@@ -8,6 +8,7 @@ use super::evidence::{MissingEvidence, Need};
 use super::repeats::Repeat;
 use super::spec::Specification;
 use crate::requests::file::Kind;
+use crate::requests::terms::Terms;
 use crate::requests::trial::{Exchange, Purpose, Sequence};
 
 /// A key that is only wrong after the healing, or that refuses a write, must stay so for this long. A queue may still be
@@ -61,17 +62,15 @@ pub(super) struct Suspect<'t> {
     /// Whether it is loose or only blocked, or differs from an order only in fields that no write is known to change.
     /// Only controls can then show that it is no noise.
     pub(super) is_weak: bool,
+    /// Whether it is of the load, or of a known race with another flaw than the accepted one.
+    pub(super) counts: bool,
 }
 
 impl<'t> Suspect<'t> {
-    /// `repair_time`: how long a job may take to complete or undo an interrupted write.
-    pub(super) fn of(
-        spec: &Specification<'t>,
-        case: Case<'t>,
-        symptom: Symptom<'t>,
-        repair_time: Option<Duration>,
-    ) -> Self {
+    pub(super) fn of(spec: &Specification<'t>, case: Case<'t>, symptom: Symptom<'t>, terms: &Terms) -> Self {
         let trial = case.trial;
+        // A job may take so long to complete or undo an interrupted write.
+        let repair_time = terms.interrupts_commits.then_some(terms.patience);
         let is_late = case.fit.is_wrong() && !case.fit_with(spec, &Vec::from_iter(&case.early)).is_wrong();
         let first_late = trial.late.iter().take(case.late.len()).next_back();
         let decisive = if is_late { first_late } else { trial.early.last().or(trial.writes.last()) };
@@ -85,7 +84,14 @@ impl<'t> Suspect<'t> {
         let is_loose = case.is_loosely_explained(spec);
         let interrupted = trial.writes.iter().filter(|it| !it.is_decided() && case.fit.is_wrong());
         let interrupted_ns = interrupted.map(|it| it.ended_ns).max();
+        let counts = match (trial.purpose, flaw) {
+            (Purpose::Known, Flaw::FailedRequest) => !terms.known_wholly.contains(&case.pair()),
+            (Purpose::Load, Flaw::FailedRequest) => true,
+            (Purpose::Load, _) => !terms.accepts_state(&trial.scenario()),
+            _ => false,
+        };
         Suspect {
+            counts,
             flaw,
             repaired_ns: interrupted_ns.zip(repair_time).map(|(ns, time)| ns + time.as_nanos() as u64),
             flaw_with_fault: flaw_with_fault(spec, &case, flaw, is_late),
@@ -120,7 +126,7 @@ impl<'t> Suspect<'t> {
 
     /// A gap in a list is no violation, but the controls of its tries may show that it is noise.
     pub(super) fn gets_tries(&self, spec: &Specification<'t>) -> bool {
-        self.case.trial.purpose == Purpose::Load
+        self.counts
             && matches!(self.ambiguity, None | Some(Ambiguity::Skipped))
             && self.case.changes(spec).all(|it| spec.is_visible(it.exchange.step.request))
     }

@@ -64,6 +64,7 @@ fn a_repeated_delete_is_a_note_unless_it_is_strict() {
 fn an_error_that_only_races_cause_breaks_a_rule_of_its_own() {
     let known = "--known 'failed-request: `a` with `a`'";
     found("error", SHOP).says("✗ No request fails").says(known);
+    beside("error broken", SHOP, "$audit --known 'wrong-state: a with a'").exits(1).says(known);
     beside("error broken", SHOP, "$audit; sh run/race-1.sh").exits(1).prints("got the status 500");
     beside("error broken", SHOP, &format!("$audit {known}"))
         .exits(0)
