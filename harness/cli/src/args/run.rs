@@ -108,7 +108,7 @@ pub(crate) struct RunArgs {
     #[arg(hide_short_help = true, long, value_name = "FILE", conflicts_with_all = ["workload", "upgrade", "roll_back"])]
     pub(crate) plan: Option<PathBuf>,
     /// Ask whether the violation of this run is gone: try only the faults or the races that led to it, many times
-    #[arg(long, value_name = "RUN", conflicts_with_all = ["plan", "workload", "load", "url", "faults", "stages", "upgrade", "known"])]
+    #[arg(long, value_name = "RUN", conflicts_with_all = ["plan", "workload", "load", "url", "faults", "stages", "upgrade"])]
     pub(crate) again: Option<PathBuf>,
     /// Print the plan, or the writes of an OpenAPI document, and exit
     #[arg(long)]

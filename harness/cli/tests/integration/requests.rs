@@ -152,6 +152,17 @@ fn a_known_pair_races_last_and_the_verdict_says_whether_it_still_fails() {
 }
 
 #[test]
+#[ignore = "long"]
+fn a_known_race_does_not_cut_a_campaign_short_and_is_not_accepted_by_again() {
+    let folder = folder();
+    folder.call("run --target . --faults none --for 2s -o traits=bug-unlocked-close --out run").exits(1);
+    let known = "--known both-accepted --known wrong-state";
+    folder.call(&format!("repeat run --runs 1 {known} --out more")).exits(0).says("known, 0 new)");
+    assert!(!folder.read("more/1/history.jsonl").contains("stopped-at-violation"));
+    folder.call(&format!("run --again run {known} --out still")).exits(1);
+}
+
+#[test]
 fn a_race_is_printed_during_the_run_and_can_end_it() {
     let folder = folder();
     let endless = format!("{} --keys 1000000 --for 10m", RUN.trim_end_matches(" --keys 100"));

@@ -163,7 +163,7 @@ impl<'d> Candidates<'_, 'd> {
             match self.objects.body(operation, self.resource.shape, &recipe, &mut setups) {
                 Ok(body) => bodies.push(body),
                 Err(skip) if recipe.optional.is_empty() => {
-                    self.objects.record(operation.index, Outcome::Skipped(skip))
+                    self.objects.record(operation.index, Outcome::Skipped(skip));
                 }
                 Err(_) => {}
             }

@@ -107,6 +107,11 @@ impl RequestFile {
         self.requests.iter().position(|request| request.name == name)
     }
 
+    /// How verdicts and `--known` name two requests.
+    pub(in crate::requests) fn pair_name(&self, [first, second]: [usize; 2]) -> String {
+        format!("`{}` with `{}`", self.requests[first].name, self.requests[second].name)
+    }
+
     pub(in crate::requests) fn named(&self, name: &str) -> Option<&Request> {
         self.find(name).map(|at| &self.requests[at])
     }

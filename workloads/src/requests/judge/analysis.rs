@@ -14,11 +14,10 @@ use super::case::{Case, Fit, SECOND_NS, Write, is_judged};
 use super::evidence::{MissingEvidence, Need, Proof};
 use super::excuses::Excused;
 use super::repeats;
-use super::rules::anomaly_name;
+use super::rules::{Flaw, anomaly_name};
 use super::spec::{REPLAYS_OF_DISTURBED, Sample, Specification};
-use super::suspect::{Flaw, Suspect, Symptom};
+use super::suspect::{Suspect, Symptom};
 use super::tries::{Retried, Tries};
-use super::words;
 use crate::requests::file::Kind;
 use crate::requests::terms::Terms;
 use crate::requests::trial::{Exchange, Purpose, Sequence, Trial, Trials};
@@ -267,7 +266,7 @@ impl<'t> Analysis<'t> {
     }
 
     fn may_accept(&self, (flaw, pair): (Flaw, Option<[usize; 2]>)) -> bool {
-        self.terms.may_accept(anomaly_name(flaw), pair.map(|pair| words::pair(self.spec.file, pair)))
+        self.terms.may_accept(anomaly_name(flaw), pair.map(|pair| self.spec.file.pair_name(pair)))
     }
 
     /// Whether the service is a specification of itself, so that further races can be judged.

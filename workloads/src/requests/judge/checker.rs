@@ -21,13 +21,13 @@ use super::excuses::Excused;
 use super::limits::{self, Tally};
 use super::pairs::{Outcome, Pairs};
 use super::rules::{
-    ANSWERED, BROKEN_REQUEST, DURABLE, FRESH, LIMITED, NAME, ONCE, PASSED_LIMIT, RULES, SERIAL, WHOLE,
+    ANSWERED, BROKEN_REQUEST, DURABLE, FRESH, Flaw, LIMITED, NAME, ONCE, PASSED_LIMIT, RULES, SERIAL, WHOLE,
     anomaly_name,
 };
 use super::schedules::Schedules;
 use super::script::{Address, Script};
 use super::spec::Specification;
-use super::suspect::{Flaw, Suspect, Symptom};
+use super::suspect::{Suspect, Symptom};
 use super::{commits, known, words};
 use crate::http::local_host;
 use crate::requests::answer::Received;
@@ -258,7 +258,7 @@ impl<'t> Report<'_, 't> {
             anomaly.recurred = Some([tries.hits, tries.runs]);
             anomaly.race_requests = Some(case.trial.scenario().named(spec.file));
             anomaly.alternatives.extend(words::way_to_accept(spec, example));
-            anomaly.known_as = example.kind().1.map(|pair| words::pair(spec.file, pair));
+            anomaly.known_as = example.kind().1.map(|pair| spec.file.pair_name(pair));
             // A script can only time its requests.
             let is_timed = |it: &Suspect<'_>| it.kind() == example.kind() && !it.case.trial.was_held();
             let has_script = example.has_script(spec) && self.analysis.suspects.iter().any(is_timed);
@@ -408,7 +408,7 @@ impl<'t> Report<'_, 't> {
         }
         let Analysis { spec, terms, .. } = self.analysis;
         let repeats = terms.known_repeats.iter().filter(|pair| !terms.known.contains(pair));
-        if let Some(known) = words::first_few(repeats.map(|pair| words::pair(spec.file, *pair))) {
+        if let Some(known) = words::first_few(repeats.map(|pair| spec.file.pair_name(*pair))) {
             left_out.push(format!("races of {known} with one request id (accepted by `--known`)"));
         }
         if self.analysis.terms.interrupts_commits {

@@ -219,6 +219,6 @@ fn describe_unconfirmed<'t>(analysis: &Analysis<'t>, suspect: &Suspect<'t>, keys
         "no order explains {}, but that was not confirmed; key {} ({}) {what}. {remedy}",
         count(keys, "key"),
         case.trial.key,
-        words::pair(spec.file, case.pair())
+        spec.file.pair_name(case.pair())
     )
 }

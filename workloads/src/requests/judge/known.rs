@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use super::analysis::Analysis;
 use super::case::{Case, is_judged};
-use super::words;
 use crate::requests::terms::RACES_MIN;
 use crate::requests::trial::{Purpose, Trial};
 
@@ -19,7 +18,7 @@ pub(super) fn notes<'t>(analysis: &Analysis<'t>) -> Vec<String> {
         let has_failed = |it: &&&Case<'t>| !it.trial.was_held() && it.failure(spec, trials).is_some();
         let wrong = analysis.suspects.iter().filter(|it| is_own(it.case.trial)).count()
             + explained.iter().filter(has_failed).count();
-        let name = words::pair(spec.file, pair);
+        let name = spec.file.pair_name(pair);
         if wrong > 0 {
             Some(format!("the known race of {name} still went wrong, on {wrong} of {keys} keys"))
         } else if keys >= RACES_MIN && explained.len() == keys {

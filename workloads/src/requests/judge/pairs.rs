@@ -120,7 +120,7 @@ impl Pairs {
             };
             let wrong_keys = cases.iter().filter(|it| it.fit.is_wrong()).count();
             Row {
-                name: words::pair(file, pair),
+                name: file.pair_name(pair),
                 races: races.get(&pair).copied().unwrap_or(0),
                 held,
                 wrong_keys,

@@ -2,8 +2,6 @@
 
 use ordeal_core::rules::{Cause, CheckerRules, Rule};
 
-use super::suspect::Flaw;
-
 /// The name of the workload, and of its finding.
 pub const NAME: &str = "requests";
 pub(in crate::requests) const FAILED_REQUEST: &str = "failed-request";
@@ -75,6 +73,21 @@ pub(crate) const RULES: CheckerRules = CheckerRules {
     ..CheckerRules::new(NAME, &[SERIAL, ANSWERED, ONCE, FRESH, DURABLE, WHOLE])
 }
 .with_main(&[SERIAL]);
+
+/// What is wrong with a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Flaw {
+    WrongState,
+    BothAccepted,
+    RefusedButApplied,
+    WrongAnswer,
+    RepeatedValue,
+    FailedRequest,
+    RepeatedEffect,
+    StaleRead,
+    LostWrite,
+    HalfApplied,
+}
 
 pub(super) fn anomaly_name(flaw: Flaw) -> &'static str {
     match flaw {

@@ -6,6 +6,7 @@ use super::ambiguity::Ambiguity;
 use super::case::{Case, Fit, SECOND_NS, shows};
 use super::evidence::{MissingEvidence, Need};
 use super::repeats::Repeat;
+use super::rules::Flaw;
 use super::spec::Specification;
 use crate::requests::file::Kind;
 use crate::requests::terms::Terms;
@@ -14,21 +15,6 @@ use crate::requests::trial::{Exchange, Purpose, Sequence};
 /// A key that is only wrong after the healing, or that refuses a write, must stay so for this long. A queue may still be
 /// draining.
 pub(super) const LASTING_NS: u64 = 3_000_000_000;
-
-/// What is wrong with a key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Flaw {
-    WrongState,
-    BothAccepted,
-    RefusedButApplied,
-    WrongAnswer,
-    RepeatedValue,
-    FailedRequest,
-    RepeatedEffect,
-    StaleRead,
-    LostWrite,
-    HalfApplied,
-}
 
 /// What shows that a key is wrong.
 pub(super) enum Symptom<'t> {

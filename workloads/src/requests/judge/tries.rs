@@ -6,8 +6,9 @@ use std::time::Duration;
 use ordeal_core::Share;
 
 use super::evidence::{MissingEvidence, Need, Placement, Proof};
+use super::rules::Flaw;
 use super::spec::Specification;
-use super::suspect::{Flaw, LASTING_NS, Suspect, Symptom};
+use super::suspect::{LASTING_NS, Suspect, Symptom};
 use crate::requests::trial::{Purpose, Trial, Trials};
 
 /// For each key that has shown it, a race is tried again for about this long, within these bounds.

@@ -12,8 +12,9 @@ use super::case::Fit;
 use super::evidence::Proof;
 use super::masked::Mismatch;
 use super::masks::{Hidden, MASKED};
+use super::rules::Flaw;
 use super::spec::{Moment, Specification, State};
-use super::suspect::{Flaw, Suspect, Symptom};
+use super::suspect::{Suspect, Symptom};
 use super::tries::TRIES_ALONE;
 use crate::requests::exact::{self, Compact};
 use crate::requests::file::limit::Limit;
@@ -31,11 +32,6 @@ const ABSENT: &str = "(absent)";
 pub(in crate::requests) fn first_few(items: impl Iterator<Item = String>) -> Option<String> {
     let items = Vec::from_iter(items);
     (!items.is_empty()).then(|| listed(&items, NAMED_MAX, ", "))
-}
-
-/// How verdicts and `--known` name two writes.
-pub(in crate::requests) fn pair(file: &RequestFile, [first, second]: [usize; 2]) -> String {
-    format!("`{}` with `{}`", file.requests[first].name, file.requests[second].name)
 }
 
 /// The rule that a key has broken, in the terms of its requests.

@@ -303,7 +303,7 @@ impl Judging {
         }
         if let Need::Tries { .. } = lacks[0].need {
             let pairs = BTreeSet::from_iter(lacks.iter().map(|it| it.sequence.pair()));
-            let names = words::first_few(pairs.into_iter().map(|it| words::pair(analysis.spec.file, it)));
+            let names = words::first_few(pairs.into_iter().map(|it| analysis.spec.file.pair_name(it)));
             self.show(format!("trying again what went wrong: {}", names.unwrap_or_default()));
         } else {
             self.show(Stage::Tours.in_words().to_owned());

@@ -86,17 +86,6 @@ fn two_visitors_without_a_cookie_may_each_get_a_session() {
 }
 
 #[test]
-fn a_known_race_does_not_cut_a_campaign_short_and_is_not_accepted_by_again() {
-    let script = "$audit >/dev/null
-        ordeal repeat run --runs 1 --known wrong-state --out more || exit 8
-        grep -c stopped-at-violation more/1/history.jsonl
-        sed -i '1i # @known wrong-state' api.http
-        ordeal run --again run --out still >/dev/null";
-    let printed = beside("total broken", SHOP, script).exits(1).prints("(1 known, 0 new)");
-    assert!(printed.stdout.ends_with("\n0\n"), "{printed}");
-}
-
-#[test]
 fn a_limit_holds_with_one_request_at_a_time() {
     let requests = SHOP.replace("### get\n", "### b\nPOST /{{key}}/b\n### get\n# @never $.stock < 0\n");
     let audit = "$audit";
