@@ -11,7 +11,7 @@ use ordeal_os::text::without_colours;
 use ordeal_workloads::requests;
 
 use crate::findings::{Findings, Subject};
-use crate::rules::rules_in;
+use crate::rules::{rules_in, rules_of};
 
 const ACCEPTED: &str = "accepted by `--known`";
 
@@ -24,9 +24,21 @@ pub fn fatal_line(anomaly: &Anomaly) -> Option<String> {
     line.contains(char::is_alphabetic).then_some(line)
 }
 
-/// What `--known` can name of a violation.
-pub fn symptom(anomaly: &Anomaly) -> Symptom {
+pub(crate) fn symptom(anomaly: &Anomaly) -> Symptom {
     Symptom { anomaly: anomaly.name.clone(), fatal_line: fatal_line(anomaly) }
+}
+
+/// How a violation may show when it recurs. One race can break its rule under each of that rule's names.
+pub fn symptoms(anomaly: &Anomaly) -> Vec<Symptom> {
+    let own = symptom(anomaly);
+    let mut rules =
+        rules_of(Some(requests::NAME), true, requests::NAME).into_iter().flat_map(CheckerRules::all);
+    match rules.find(|rule| anomaly.recurred.is_some() && rule.anomalies.contains(&&*anomaly.name)) {
+        Some(rule) => {
+            rule.anomalies.iter().map(|&name| Symptom { anomaly: name.to_owned(), ..own.clone() }).collect()
+        }
+        None => vec![own],
+    }
 }
 
 /// Those of the flags, the manifest and the workload's file. A file of requests judges its pairs itself.

@@ -55,7 +55,7 @@ pub use evidence::{add_evidence, mask_operations, request};
 pub use findings::COMPLETE;
 pub use follow::Following;
 pub use history::{HistoryJudged, OPTIONS, add_cited, judge_history};
-pub use known::{fatal_line, symptom};
+pub use known::{fatal_line, symptoms};
 pub use maelstrom::has_misaddressed_messages;
 pub use obligations::skipped_faults;
 pub use ordeal_report::left_out;

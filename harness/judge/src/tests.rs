@@ -10,7 +10,7 @@ use ordeal_core::assertions::Demand;
 use ordeal_core::rules::RuleOutcome;
 use ordeal_core::{
     Anomaly, Caveat, Event, FaultReport, Finding, HarnessEvent, History, Judgement, Limits, NodeExit, Phase,
-    Plan, Remark, RunEvent, TestEvent, TestOutcome, Verdict, Workload,
+    Plan, Remark, RunEvent, Settings, TestEvent, TestOutcome, Verdict, Workload,
 };
 use ordeal_formats::{ReadError, Reader};
 use ordeal_report::{RuleList, rule_results_of};
@@ -180,6 +180,16 @@ fn a_known_violation_that_prevents_the_search_for_cycles_leaves_it_undecided() {
     let finding = of_lists(&run);
     assert_eq!(finding.verdict, Verdict::Unknown, "{finding:?}");
     assert!(finding.summary.contains("the search for cycles"), "{finding:?}");
+}
+
+#[test]
+fn a_race_about_which_again_asks_is_accepted_under_none_of_its_names() {
+    let known_as = Some("`a` with `b`".to_owned());
+    let race = Anomaly { known_as, recurred: Some([6, 6]), ..Anomaly::new("both-accepted", "", Vec::new()) };
+    let settings = Settings { asked: Some(crate::symptoms(&race)), ..Settings::default() };
+    let known = ["wrong-state", "a with b", "wrong-state: a with b", "failed-request: a with b", "a with a"];
+    let known = known.map(|text| text.parse().unwrap());
+    assert_eq!(Vec::from_iter(settings.accepted(&known)), [&known[3], &known[4]]);
 }
 
 #[test]

@@ -53,7 +53,9 @@ impl Terms {
     pub(super) fn needed(&self, pair: [usize; 2]) -> Option<Needed> {
         let own = self.again.get(&pair).copied();
         let own = if self.is_again() { own? } else { own.unwrap_or_default() };
-        Some(Needed { timed: own.timed.max(RACES_MIN), ..own })
+        // Its witnesses take turns.
+        let turns = self.witnesses(pair).len().max(1);
+        Some(Needed { timed: turns * own.timed.max(RACES_MIN), steered: turns * own.steered })
     }
 
     /// Whether `--known` accepts this race.
@@ -118,7 +120,6 @@ impl Terms {
             match cause.anomaly() {
                 Some(FAILED_REQUEST) => terms.failing.push(pair),
                 Some(REPEATED_EFFECT) => terms.known_repeats.push(pair),
-                Some(_) if is_state_asked(plan, cause) => {}
                 Some(_) => terms.known.push(pair),
                 None => {
                     terms.known_wholly.push(pair);
@@ -132,7 +133,7 @@ impl Terms {
             let pair = pair.parse().ok().and_then(|it| pair_of(file, &it)).ok_or_else(gone)?;
             let needed = terms.again.entry(pair).or_default();
             let count = if *is_steered { &mut needed.steered } else { &mut needed.timed };
-            *count += *tries as usize;
+            *count = (*count).max(*tries as usize);
             let witness = requests.as_ref().and_then(|it| Sequence::of_names(file, it));
             terms.witnesses.extend(witness.filter(|it| it.racing() == 2));
         }
@@ -144,13 +145,6 @@ impl Terms {
 pub fn is_race(cause: &KnownCause) -> bool {
     let is_own = |anomaly: &str| RULES.all().any(|rule| rule.anomalies.contains(&anomaly));
     cause.anomaly().is_none_or(|anomaly| is_own(anomaly) && cause.has_line())
-}
-
-/// Whether `--again` asks about a wrong state of this pair. One race can show that under several names.
-fn is_state_asked(plan: &Plan, cause: &KnownCause) -> bool {
-    let asked = plan.settings.asked.iter().flatten();
-    let mut of_state = asked.filter(|it| ![FAILED_REQUEST, REPEATED_EFFECT].contains(&&*it.anomaly));
-    of_state.any(|it| KnownCause::after(it.clone(), None).pair() == cause.pair())
 }
 
 fn pair_of(file: &RequestFile, cause: &KnownCause) -> Option<[usize; 2]> {

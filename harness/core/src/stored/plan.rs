@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::settings::parse_duration_ms;
-use crate::{NamedSteps, PLAN_VERSION, Plan, SettingError, StageLeftOut, newer};
+use crate::{KnownCauseError, NamedSteps, PLAN_VERSION, Plan, SettingError, StageLeftOut, newer};
 
 /// Reads a plan of any release.
 ///
@@ -63,7 +63,13 @@ fn move_record(plan: &mut Plan, name: &str, text: &str) -> Result<bool, String> 
         "compose-without" => settings.compose_without = Some(names(text)),
         "compose-services" => settings.compose_services = Some(names(text)),
         "requests" => settings.requests = Some(text.to_owned()),
-        "known" => settings.known = Some(json(text)?),
+        "known" => {
+            // These were pairs of requests, and were accepted whatever anomaly stood before them.
+            let texts: Vec<String> = json(text)?;
+            let pairs = texts.iter().map(|it| it.rsplit(':').next().unwrap_or(it).parse());
+            settings.known =
+                Some(pairs.collect::<Result<_, KnownCauseError>>().map_err(|it| it.to_string())?);
+        }
         "suite-in" => settings.suite_in = Some(text.to_owned()),
         "suite-setup" => settings.suite_setup = Some(text.to_owned()),
         "suite-refusals" => settings.suite_refusals = Some(json(text)?),
@@ -128,7 +134,7 @@ mod tests {
             ("compose-without", "proxy,mail", "compose_without", json!(["proxy", "mail"])),
             ("compose-services", "db", "compose_services", json!(["db"])),
             ("requests", "/a/api.http", "requests", json!("/a/api.http")),
-            ("known", r#"["pay with cancel"]"#, "known", json!(["pay with cancel"])),
+            ("known", r#"["wrong-state:pay with cancel"]"#, "known", json!(["pay with cancel"])),
             ("suite-in", "api", "suite_in", json!("api")),
             ("suite-setup", "make migrate", "suite_setup", json!("make migrate")),
             ("suite-refusals", r#"["409"]"#, "suite_refusals", json!(["409"])),

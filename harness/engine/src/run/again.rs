@@ -62,7 +62,7 @@ pub fn request(run: &Path, request: RunRequest) -> Result<RunRequest> {
     let mut asked = BTreeSet::new();
     for finding in judgement.findings.iter().filter(|finding| finding.verdict == Verdict::Invalid) {
         for anomaly in &finding.anomalies {
-            asked.insert(ordeal_judge::symptom(anomaly));
+            asked.extend(ordeal_judge::symptoms(anomaly));
             match broken_pair(anomaly) {
                 Some(pair) => pairs.push(pair),
                 None => others.push(Violation { anomaly, is_of_probe: finding.checker == PROBES }),

@@ -254,19 +254,23 @@ impl<'t> Analysis<'t> {
 
     /// Whether a race is confirmed, and `--known` cannot accept it.
     pub(in crate::requests) fn has_failed(&self) -> bool {
-        self.retried.iter().any(|it| it.proof.is_some() && !self.may_accept(self.suspects[it.example].kind()))
+        self.retried.iter().any(|it| it.proof.is_some() && !self.may_accept(&self.suspects[it.example]))
     }
 
     /// The pairs whose race is confirmed, so that further races can add nothing.
     pub(in crate::requests) fn broken_pairs(&self) -> Vec<[usize; 2]> {
         let confirmed = self.retried.iter().filter(|it| it.proof.is_some());
-        let kinds = confirmed.map(|it| self.suspects[it.example].kind());
-        let is_final = |kind: &(Flaw, _)| kind.0 == Flaw::WrongState && !self.may_accept(*kind);
-        kinds.filter(is_final).filter_map(|(_, pair)| pair).collect()
+        let examples = confirmed.map(|it| &self.suspects[it.example]).filter(|it| !self.may_accept(it));
+        examples
+            .map(Suspect::kind)
+            .filter(|kind| kind.0 == Flaw::WrongState)
+            .filter_map(|kind| kind.1)
+            .collect()
     }
 
-    fn may_accept(&self, (flaw, pair): (Flaw, Option<[usize; 2]>)) -> bool {
-        self.terms.may_accept(anomaly_name(flaw), pair.map(|pair| self.spec.file.pair_name(pair)))
+    fn may_accept(&self, example: &Suspect<'_>) -> bool {
+        let pair = example.kind().1.map(|pair| self.spec.file.pair_name(pair));
+        self.terms.may_accept(anomaly_name(example.flaw), pair)
     }
 
     /// Whether the service is a specification of itself, so that further races can be judged.
@@ -354,11 +358,9 @@ impl<'t> Analysis<'t> {
                 && confirmed.iter().any(|(flaw, pair)| *pair == Some(it.case.pair()) && explains(*flaw))
         };
         // A race that may be accepted must not hide what its keys have lost afterwards.
+        let is_any_accepted = violations.iter().any(|it| self.may_accept(it.example));
         let may_be_hidden = |it: &Suspect<'_>| {
-            confirmed.iter().any(|kind| self.may_accept(*kind))
-                && !it.may_recur(self.terms.has_faults)
-                && it.is_late
-                && !it.case.early.is_empty()
+            is_any_accepted && !it.may_recur(self.terms.has_faults) && it.is_late && !it.case.early.is_empty()
         };
         rest.retain(|it| may_be_hidden(it) || (!confirmed.contains(&it.kind()) && !has_raced_wrongly(it)));
         let is_disturbed = |it: &Suspect<'_>| {

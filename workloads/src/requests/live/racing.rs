@@ -44,11 +44,12 @@ impl Racing {
     /// The next races before the load; `None` once each pair has had its turn.
     pub(super) fn first(&mut self, analysis: &Analysis<'_>, scenarios: &[Sequence]) -> Option<Batch> {
         let Analysis { spec, trials, terms, .. } = analysis;
-        if terms.steers
-            && self.rounds == 0
-            && let Some(batch) = self.steering.next(spec, trials, scenarios, terms)
-        {
-            return Some(batch);
+        if terms.steers && self.rounds == 0 {
+            let others = scenarios.iter().filter(|it| terms.witnesses(it.pair()).is_empty());
+            let steered = Vec::from_iter(terms.witnesses.iter().chain(others).cloned());
+            if let Some(batch) = self.steering.next(spec, trials, &steered, terms) {
+                return Some(batch);
+            }
         }
         let most = [FIRST_RACES, usize::MAX].get(self.rounds).filter(|_| analysis.is_sound())?;
         self.rounds += 1;
