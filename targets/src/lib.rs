@@ -41,7 +41,7 @@ pub use self::manifest::images::build_images;
 pub use self::manifest::inputs::Inputs;
 pub use self::manifest::promises::{disk_of, option_default};
 pub use self::manifest::publish::{is_job, published};
-pub use self::manifest::requests::{requests_file, set_requests};
+pub use self::manifest::requests::{requests_file, service_of, set_requests};
 pub use self::manifest::tables::Publish;
 pub use self::programs::stored_version;
 pub use self::starter::write_use_case;

@@ -260,9 +260,9 @@ pub(crate) struct TargetCheckArgs {
     /// The manifest or Compose file, or its folder
     #[arg(value_parser = target_path, required_unless_present = "url")]
     pub(crate) target: Option<PathBuf>,
-    /// Send each request of this `.http` file alone, and show what it changes. From an OpenAPI document, as a file or a
-    /// URL of the service, draft such files; a second `--requests` then has the login
-    #[arg(long, value_name = "FILE", conflicts_with = "workload")]
+    /// Send each request of this `.http` file or folder alone, and show what it changes. From an OpenAPI document, as a file
+    /// or a URL of the service, draft such files. A file with only a login applies to all; may be repeated
+    #[arg(long, value_name = "PATH", conflicts_with = "workload")]
     pub(crate) requests: Vec<PathBuf>,
     /// Send them to this running service instead of a target. It must be on this machine, and keeps the records
     #[arg(long, requires = "requests", conflicts_with = "target")]

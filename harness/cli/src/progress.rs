@@ -41,7 +41,7 @@ impl Watcher {
             if is_live() {
                 let mut rate = Rate::default();
                 let line = || {
-                    print_warnings(&progress);
+                    print_lines(&progress);
                     let room = columns().saturating_sub(MARGIN);
                     broken_line(&progress).unwrap_or_else(|| live_line(&progress, &mut rate, room))
                 };
@@ -49,7 +49,7 @@ impl Watcher {
             } else {
                 in_lines(&progress, done);
             }
-            print_warnings(&progress);
+            print_lines(&progress);
         })
     }
 
@@ -86,9 +86,9 @@ impl Watcher {
     }
 }
 
-fn print_warnings(progress: &Progress) {
-    for warning in progress.take_warnings() {
-        print_above(&format!("ordeal: warning: {}", ordeal_report::plain(&warning)));
+fn print_lines(progress: &Progress) {
+    for line in progress.take_lines() {
+        print_above(&format!("ordeal: {}", ordeal_report::plain(&line)));
     }
 }
 
@@ -177,7 +177,7 @@ fn in_lines(progress: &Progress, done: &AtomicBool) {
     let mut last_line = start;
     let mut has_shown_broken = false;
     while !done.load(Ordering::Relaxed) {
-        print_warnings(progress);
+        print_lines(progress);
         if !has_shown_broken && let Some(broken) = broken_line(progress) {
             has_shown_broken = true;
             eprint(&format!("{:>6.1} s  {broken}", start.elapsed().as_secs_f64()));

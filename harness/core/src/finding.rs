@@ -103,6 +103,8 @@ pub enum Remark {
     Standstill,
     /// How much of a suite's faults was tried, and how long the rest would take.
     Progress,
+    /// How much of an API was tested. Reports begin with it.
+    Coverage,
     /// A stage that the run has completed.
     Stage,
     /// A group of faults that it did not try.

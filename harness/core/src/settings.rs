@@ -84,8 +84,10 @@ pub struct Settings {
     /// What `--again` must try before the run is valid. A plan that is run in another way loses it.
     pub tries: Option<Tries>,
 
-    /// The file of `--requests`.
-    pub requests: Option<String>,
+    /// The files and folders of `--requests`.
+    pub requests: Option<Vec<String>>,
+    /// The folder with the drafts of an OpenAPI document, which is in that of the run.
+    pub drafted: Option<String>,
     /// The violations that `--known` or the manifest accepts.
     pub known: Option<Vec<KnownCause>>,
     /// Those that the campaign of this run accepts. Such a race still fails the run, but does not cut it short.

@@ -115,6 +115,11 @@ pub trait Workload: Send + Sync {
         None
     }
 
+    /// What its undisturbed load has to tell the user since the last call, in lines.
+    fn take_news(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// The probes that run beside the load of a run.
     fn probes(&self, _plan: &Plan) -> Option<Box<dyn Probes>> {
         None

@@ -72,7 +72,7 @@ pub fn run_with(
     events: &Events,
     show: &dyn Fn(&Judged<'_>),
 ) -> Result<u8> {
-    let recording = Recording::create(&options.files, &resolved, events)?;
+    let recording = Recording::create(&options.files, &mut resolved, events)?;
     driver.prepare(recording.dir.path())?;
     let known = |code: i32| {
         if code == i32::from(speed::TOO_SLOW) { speed::TOO_SLOW } else { Exit::from_code(code) as u8 }

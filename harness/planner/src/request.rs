@@ -20,7 +20,9 @@ pub struct RunRequest {
     pub suite_in: Option<String>,
     pub suite_setup: Option<String>,
     pub suite_refusals: Vec<String>,
-    pub requests: Option<PathBuf>,
+    pub requests: Vec<PathBuf>,
+    /// The folder with the drafts of an OpenAPI document.
+    pub drafted: Option<PathBuf>,
     pub known: Vec<KnownCause>,
     pub known_to_campaign: Vec<KnownCause>,
     /// The violations of the run that `--again` names.
@@ -74,6 +76,11 @@ pub struct RunRequest {
 }
 
 impl RunRequest {
+    /// Whether it names files of requests, or has drafts.
+    pub fn has_requests(&self) -> bool {
+        !self.requests.is_empty() || self.drafted.is_some()
+    }
+
     /// Makes the service at this URL the target, if there is one.
     pub fn use_running_service(&mut self, url: Option<&str>) {
         if let Some(url) = url {

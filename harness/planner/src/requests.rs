@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use ordeal_core::{Plan, StorePort, URL_TARGET, Workload};
+use ordeal_core::{Plan, Settings, StorePort, URL_TARGET, Workload};
 use ordeal_targets::manifest::Manifest;
 use ordeal_targets::{requests_file, set_requests};
 use ordeal_workloads::requests::{NAME, Requests};
@@ -16,16 +16,22 @@ use crate::systems::System;
 const KEYS_PER_PAIR: u64 = 30;
 const KEYS_MIN: u64 = 200;
 const KEYS_MAX: u64 = 3_000;
+/// A pass needs most of these, however many pairs there are.
+const KEYS_PER_PAIR_MIN: u64 = 20;
 const LOAD_MS_MAX: u64 = 120_000;
 /// Nothing makes it hang, but a development server may be slow.
 const OP_TIMEOUT_MS: u64 = 10_000;
 
-/// The file that a request names, or else the plan that it repeats.
-fn named_file(request: &RunRequest, stored: Option<&Plan>) -> Result<Option<PathBuf>, PlanError> {
-    match &request.requests {
-        Some(file) => std::path::absolute(file).map(Some).map_err(PlanError::io(file.display().to_string())),
-        None => Ok(stored.and_then(|plan| plan.settings.requests.as_ref()).map(PathBuf::from)),
-    }
+/// The first file or folder that a request names, or else the plan that it repeats.
+fn named_file(request: &RunRequest, stored: Option<&Plan>) -> Option<PathBuf> {
+    let settings = stored.map(|plan| &plan.settings);
+    let planned = settings.into_iter().flat_map(|it| it.requests.iter().flatten().chain(&it.drafted));
+    request.requests.iter().chain(&request.drafted).cloned().chain(planned.map(PathBuf::from)).next()
+}
+
+fn absolute(path: &Path) -> Result<String, PlanError> {
+    let whole = std::path::absolute(path).map_err(PlanError::io(path.display().to_string()))?;
+    Ok(whole.display().to_string())
 }
 
 /// Makes that file the workload of the system.
@@ -34,8 +40,10 @@ pub(crate) fn adapt(
     request: &RunRequest,
     stored: Option<&Plan>,
 ) -> Result<(), PlanError> {
-    match (system, named_file(request, stored)?) {
-        (System::Described(_, manifest, _), Some(file)) => Ok(set_requests(manifest, &file)?),
+    match (system, named_file(request, stored)) {
+        (System::Described(_, manifest, _), Some(file)) => {
+            Ok(set_requests(manifest, absolute(&file)?.as_ref())?)
+        }
         (System::Known(entry), Some(_)) if entry.name != URL_TARGET => {
             invalid(format!("--requests is for a service of your own, not for the target `{}`", entry.name))
         }
@@ -46,16 +54,23 @@ pub(crate) fn adapt(
 /// Stores the settings in the plan. A new plan for a running service also gets its limits.
 pub(crate) fn apply(plan: &mut Plan, request: &RunRequest) -> Result<(), PlanError> {
     if plan.workload != NAME {
-        return match &request.requests {
-            None => Ok(()),
-            Some(_) => invalid(format!("--requests does not go with the workload `{}`", plan.workload)),
-        };
+        if request.has_requests() {
+            return invalid(format!("--requests does not go with the workload `{}`", plan.workload));
+        }
+        return Ok(());
     }
-    let file = named_file(request, Some(plan))?;
-    plan.settings.requests = file.map(|file| file.display().to_string());
+    if request.has_requests() {
+        plan.settings.requests =
+            Some(request.requests.iter().map(|it| absolute(it)).collect::<Result<_, _>>()?);
+        plan.settings.drafted = request.drafted.as_deref().map(absolute).transpose()?;
+    }
     plan.settings.again = request.again.clone().or(plan.settings.again.take());
     if plan.target == URL_TARGET && request.plan.is_none() {
-        plan.keys = (KEYS_PER_PAIR * requests_of(plan, None)?.pairs() as u64).clamp(KEYS_MIN, KEYS_MAX);
+        let pairs = requests_of(plan, None)?.pairs() as u64;
+        plan.keys = (KEYS_PER_PAIR * pairs)
+            .clamp(KEYS_MIN, KEYS_MAX)
+            .max(KEYS_PER_PAIR_MIN * pairs)
+            .min(crate::KEYS_MAX);
         plan.rate = None;
         plan.warmup_ms = 0;
         plan.duration_ms = LOAD_MS_MAX;
@@ -99,7 +114,7 @@ fn store_port(text: &str) -> Result<StorePort, PlanError> {
     })
 }
 
-/// What the user must know before the run: what it skips of the file, and whether it goes to a running service.
+/// What the user must know before the run: what it skips of the files, and whether it goes to a running service.
 pub(crate) fn warnings(plan: &Plan, workload: &dyn Workload) -> Vec<String> {
     if plan.workload != NAME {
         return Vec::new();
@@ -124,11 +139,12 @@ pub(crate) fn warnings(plan: &Plan, workload: &dyn Workload) -> Vec<String> {
 /// # Errors
 /// If there is no file, or what is wrong with it.
 pub fn requests_of(plan: &Plan, manifest: Option<&Manifest>) -> Result<Requests, PlanError> {
-    let file = plan.settings.requests.as_ref().map(PathBuf::from).or_else(|| requests_file(manifest?));
-    let Some(file) = file else {
+    let Settings { requests, drafted, .. } = &plan.settings;
+    let given = requests.as_ref().map(|paths| Vec::from_iter(paths.iter().map(PathBuf::from)));
+    let Some(paths) = given.or_else(|| Some(vec![requests_file(manifest?)?])) else {
         return invalid(format!(
             "the workload `{NAME}` needs `--requests FILE`, or `{NAME}` in the manifest"
         ));
     };
-    Requests::read(Path::new(&file)).or_else(|error| invalid(error.to_string()))
+    Requests::read(&paths, drafted.as_deref().map(Path::new)).or_else(|error| invalid(error.to_string()))
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::{Result, Write};
 
-use ordeal_core::{Anomaly, Finding, Verdict, suite};
+use ordeal_core::{Anomaly, Finding, Remark, Verdict, suite};
 
 use crate::escape::{line, shell_word, without_commands};
 use crate::layout::{Style, row, unbroken_row};
@@ -45,6 +45,7 @@ impl Brief<'_> {
             text::write_verdict(&mut self.out, self.judged, self.style)?;
         }
         writeln!(self.out)?;
+        self.row("coverage", judgement.remarks(Remark::Coverage))?;
         self.row("tested", [text::extent(self.judged)])?;
         self.row("stages", sentence::stages(judgement))?;
         self.row("faults", format::faults_in_words(self.judged))?;
@@ -157,7 +158,6 @@ impl Brief<'_> {
 
 #[cfg(test)]
 mod tests {
-    use ordeal_core::Remark;
     use std::path::Path;
 
     use ordeal_core::{Judgement, Plan, finding_names};

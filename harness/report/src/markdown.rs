@@ -29,7 +29,11 @@ fn write_page(out: &mut String, judged: &Judged<'_>) -> std::fmt::Result {
     let seed = judged.plan.map_or_else(String::new, |plan| format!(" (seed {})", plan.seed));
     let what = driver::subject(judged) + &seed;
     writeln!(out, "## {verdict}: {}\n", code(&what))?;
-    writeln!(out, "{}.\n", prose(&text::extent(judged)))?;
+    for text in
+        judged.judgement.remarks(ordeal_core::Remark::Coverage).into_iter().chain([text::extent(judged)])
+    {
+        writeln!(out, "{}.\n", prose(&text))?;
+    }
     if let Some(faults) = format::faults_in_words(judged) {
         writeln!(out, "Faults: {}.\n", prose(&faults))?;
     }

@@ -67,6 +67,7 @@ pub fn page(judged: &Judged<'_>, operations: &Operations) -> String {
     let body = html! {
         @if let Some(dir) = judged.dir { (crate::index_link::link(dir)) }
         h1 { span class=(verdict.as_str()) { (word) } " " (what) }
+        @for coverage in judged.judgement.remarks(ordeal_core::Remark::Coverage) { p.lead { (coverage) "." } }
         p.note {
             (text::extent(judged)) "."
             @if let Some(faults) = format::faults_in_words(judged) { " Faults: " (faults) "." }

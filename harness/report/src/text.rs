@@ -136,7 +136,9 @@ pub(crate) fn errors(judged: &Judged<'_>) -> Vec<String> {
 }
 
 fn write_overview(out: &mut String, judged: &Judged<'_>, style: Style) -> std::fmt::Result {
-    writeln!(out, "  {}", line(&extent(judged)))?;
+    for text in judged.judgement.remarks(Remark::Coverage).into_iter().chain([extent(judged)]) {
+        writeln!(out, "  {}", line(&text))?;
+    }
     if let Some(ids) = Topology::of(&judged.history.events).in_words() {
         writeln!(out, "  ids in files: {}", line(&ids))?;
     }

@@ -29,7 +29,7 @@ pub struct Progress {
     violation: watch::Sender<Option<String>>,
     pub(crate) is_load_cut: watch::Sender<bool>,
     checked: Mutex<Option<Checked>>,
-    warnings: Mutex<Vec<String>>,
+    lines: Mutex<Vec<String>>,
     is_watched: AtomicBool,
     broken: OnceLock<&'static str>,
     pub(crate) names: OnceLock<NodeNames>,
@@ -108,7 +108,12 @@ impl Progress {
 
     /// Adds a warning for the display.
     pub fn warn(&self, text: String) {
-        lock(&self.warnings).push(text);
+        self.tell(format!("warning: {text}"));
+    }
+
+    /// Adds a line for the display.
+    pub fn tell(&self, text: String) {
+        lock(&self.lines).push(text);
     }
 
     /// Says that somebody sees the progress, so that findings are worth their time before the end.
@@ -198,9 +203,9 @@ impl Progress {
         self.is_load_cut.send_replace(true);
     }
 
-    /// The warnings since the last call.
-    pub fn take_warnings(&self) -> Vec<String> {
-        let warnings = std::mem::take(&mut *lock(&self.warnings));
-        warnings.iter().map(|text| self.named(text)).collect()
+    /// The warnings and the other lines since the last call.
+    pub fn take_lines(&self) -> Vec<String> {
+        let lines = std::mem::take(&mut *lock(&self.lines));
+        lines.iter().map(|text| self.named(text)).collect()
     }
 }

@@ -77,6 +77,11 @@ impl RunDir {
         self.path.join("verdict.json")
     }
 
+    /// The files of requests that were drafted from an OpenAPI document.
+    pub fn drafts(&self) -> PathBuf {
+        self.path.join("requests")
+    }
+
     /// The findings of the user's own checks.
     pub fn checks(&self) -> PathBuf {
         self.path.join("checks")

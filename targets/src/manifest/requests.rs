@@ -1,8 +1,10 @@
 //! The key `requests`: a `.http` file as the workload.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use ordeal_core::{Plan, Restart, TargetError};
+use ordeal_workloads::Service;
 use ordeal_workloads::requests::NAME;
 
 use super::{Manifest, RoleConfig};
@@ -25,6 +27,14 @@ pub fn set_requests(manifest: &mut Manifest, file: &Path) -> Result<(), TargetEr
         if manifest.roles.is_empty() { manifest.check_node(true) } else { manifest.check_roles(false) }
     });
     checked.map_err(|why| manifest.refuse(&why))
+}
+
+/// What all requests to the nodes of a manifest have. They follow no redirect to another node.
+///
+/// # Errors
+/// If one of its headers cannot be sent.
+pub fn service_of(manifest: &Manifest) -> Result<Service, TargetError> {
+    Service::new(&manifest.headers, BTreeMap::new()).map_err(|why| manifest.refuse(&why.to_string()))
 }
 
 impl RoleConfig {

@@ -1,9 +1,10 @@
-//! The workload `requests`: tests an HTTP service from a `.http` file, with the service itself as the specification.
+//! The workload `requests`: tests an HTTP service from `.http` files, with the service itself as the specification.
 //!
 //! A key is wrong if no order of its requests, sent one at a time on a fresh key, gives the same answers. This is the
 //! method of Line-Up (Burckhardt et al., 2010) and Lincheck. The README has the guards that a real service needs.
 
 mod answer;
+mod api;
 pub mod draft;
 mod exact;
 mod file;
@@ -13,24 +14,25 @@ mod terms;
 mod trial;
 
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use ordeal_core::{Checker, Client, Event, Generator, Key, Op, Phase, Plan, Properties, Sequence, Workload};
+use ordeal_core::{Checker, Client, Event, Generator, Op, Phase, Plan, Properties, Sequence, Workload};
 use ordeal_os::mutex::lock;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use self::answer::recorded_body;
+use self::api::Api;
 pub use self::file::FileError;
-use self::file::{Kind, RequestFile};
+pub use self::file::objects::is_document;
+use self::file::{Kind, Request};
 pub use self::judge::NAME;
 pub(crate) use self::judge::RULES;
 use self::judge::checker::RequestChecker;
 use self::judge::spec::Specification;
 use self::live::client::RequestClient;
 use self::live::rounds::Run;
-use self::live::session::Session;
 use self::terms::Terms;
 pub use self::terms::is_race;
 use self::trial::Invocation;
@@ -51,52 +53,68 @@ pub static ENTRY: Entry = Entry {
 
 /// The workload, for one run.
 pub struct Requests {
-    file: Arc<RequestFile>,
+    api: Arc<Api>,
     /// The names of the requests that are operations.
     functions: Vec<&'static str>,
     run: Run,
 }
 
 impl Requests {
-    /// The workload of a file.
+    /// The workload of these files and folders, and of the drafting that was saved in the folder `drafted`.
     ///
     /// # Errors
-    /// What is wrong with the file, and in which line.
-    pub fn read(path: &Path) -> Result<Self, FileError> {
-        RequestFile::read(path).map(Requests::new)
+    /// What is wrong with a file, and in which line.
+    pub fn read(paths: &[PathBuf], drafted: Option<&Path>) -> Result<Self, FileError> {
+        Api::read(paths, drafted).map(Requests::new)
     }
 
     /// The workload of a recorded run, from its [declaration](Workload::declaration).
     pub fn recorded(declaration: &Value) -> Self {
-        Requests::new(RequestFile::deserialize(declaration).unwrap_or_default())
+        Requests::new(Api::recorded(declaration))
     }
 
-    /// What a file has that is skipped, from the [declaration](Workload::declaration) of its workload.
+    /// What the files have that is skipped, from the [declaration](Workload::declaration) of their workload.
     pub fn notes(declaration: &Value) -> Vec<String> {
-        RequestFile::deserialize(declaration).unwrap_or_default().notes
+        Api::recorded(declaration).notes()
     }
 
     /// Names of functions are static, so each call leaks a few bytes for them.
-    fn new(file: RequestFile) -> Self {
-        let file = Arc::new(file);
-        let operations = file.requests.iter().filter(|request| request.kind != Kind::Once);
+    fn new(api: Api) -> Self {
+        let operations = api.files.iter().flat_map(|file| &file.requests).filter(|it| it.kind != Kind::Once);
         let functions = operations.map(|request| &*request.name.clone().leak()).collect();
-        Requests { run: Run::new(Session::new(Arc::clone(&file))), file, functions }
+        Requests { run: Run::new(&api.files), api: Arc::new(api), functions }
     }
 
     /// The number of pairs of its requests that may race.
     pub fn pairs(&self) -> usize {
-        self.file.pairs().len()
+        self.api.files.iter().map(|file| file.pairs().len()).sum()
     }
 
     /// What the requests so far have shown, in lines: their answers, what each write changed, and what is not compared.
     pub fn tour(&self) -> Vec<String> {
-        judge::words::tour(&Specification::of(&self.file, &lock(&self.run.trials)))
+        let tours = self.run.objects.iter().map(|object| {
+            judge::words::tour(&Specification::of(&object.session.file, &lock(&object.trials)))
+        });
+        Vec::from_iter(tours).join(&String::new())
     }
 
     /// [`Workload::try_programs`] has reported any mistake in them.
-    fn terms(&self, plan: &Plan) -> Terms {
-        Terms::of(plan, &self.file).unwrap_or_default()
+    fn terms(&self, plan: &Plan) -> Vec<(usize, Terms)> {
+        Terms::of_all(plan, &self.api).unwrap_or_default()
+    }
+
+    fn named(&self, f: &str) -> Option<&Request> {
+        self.api.files.iter().find_map(|file| file.named(f))
+    }
+
+    /// The first write of each file, then the second of each, and so on.
+    fn writes_in_turns(&self) -> Vec<String> {
+        let mut writes = Vec::new();
+        for file in &self.api.files {
+            writes.extend(file.requests.iter().filter(|it| it.kind == Kind::Write).enumerate());
+        }
+        writes.sort_by_key(|(turn, _)| *turn);
+        writes.into_iter().map(|(_, write)| write.name.clone()).collect()
     }
 }
 
@@ -119,13 +137,12 @@ impl Workload for Requests {
     }
 
     fn properties(&self, _plan: &Plan) -> Properties {
-        let writes = self.file.of_kind(Kind::Write).into_iter();
         Properties {
             conditional: self.functions(),
             races_while_idle: true,
             judges_by_replay: true,
-            known: self.file.known.clone(),
-            writes_to_interrupt: writes.map(|write| self.file.requests[write].name.clone()).collect(),
+            known: self.api.known(),
+            writes_to_interrupt: self.writes_in_turns(),
             ..Properties::default()
         }
     }
@@ -143,7 +160,11 @@ impl Workload for Requests {
     }
 
     fn activity(&self) -> Option<String> {
-        Some(lock(&self.run.session.activity).clone())
+        Some(lock(&self.run.shared.activity).clone())
+    }
+
+    fn take_news(&self) -> Vec<String> {
+        std::mem::take(&mut lock(&self.run.shared.news))
     }
 
     /// Its keys are read in the undisturbed load.
@@ -152,21 +173,15 @@ impl Workload for Requests {
     }
 
     fn final_write(&self, plan: &Plan, _attempt: u64) -> Option<Op> {
-        let step = self.run.first_write(plan)?;
-        let key = Some(Key::Text(self.run.session.fresh_key()));
-        Some(Op {
-            f: self.file.requests[step.request].name.clone().into(),
-            key,
-            value: json!({ "n": step.n }),
-        })
+        self.run.first_write(plan)
     }
 
     fn settle_ms(&self, _plan: &Plan) -> u64 {
-        self.file.settle_ms
+        self.api.files.iter().map(|file| file.settle_ms).max().unwrap_or(0)
     }
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
-        vec![Box::new(RequestChecker { file: Arc::clone(&self.file), terms: self.terms(plan) })]
+        vec![Box::new(RequestChecker { api: Arc::clone(&self.api), terms: self.terms(plan) })]
     }
 
     fn functions(&self) -> Vec<&'static str> {
@@ -174,18 +189,19 @@ impl Workload for Requests {
     }
 
     fn mutates(&self, f: &str) -> bool {
-        self.file.named(f).is_none_or(|request| request.kind != Kind::Read)
+        self.named(f).is_none_or(|request| request.kind != Kind::Read)
     }
 
     fn declaration(&self) -> Option<Value> {
-        Some(json!(*self.file))
+        Some(self.api.declaration())
     }
 
     fn try_programs(&self, plan: &Plan) -> Result<(), String> {
-        Terms::of(plan, &self.file).map(drop)
+        Terms::of_all(plan, &self.api).map(drop)
     }
 
     fn http_client(&self, base: SocketAddr) -> Option<Box<dyn Client>> {
-        Some(Box::new(RequestClient::new(Arc::clone(&self.run.session), base)))
+        let sessions = self.run.objects.iter().map(|it| Arc::clone(&it.session)).collect();
+        Some(Box::new(RequestClient::new(sessions, base)))
     }
 }

@@ -1,10 +1,12 @@
 //! What a plan changes in the races of a file, and in their verdict.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ordeal_core::{BrokenPair, FaultStep, INTERRUPTED_WRITES_STAGE, KnownCause, Plan, Symptom, URL_TARGET};
 
+use super::api::Api;
 use super::file::{Kind, RequestFile};
 use super::judge::{FAILED_REQUEST, REPEATED_EFFECT, RULES};
 use super::trial::Sequence;
@@ -15,6 +17,12 @@ pub(super) const RACES_MIN: usize = 15;
 
 #[derive(Clone, Default)]
 pub(super) struct Terms {
+    /// Whether Ordeal has drafted the file in this run. It is then left out if it does not work.
+    pub(super) is_draft: bool,
+    /// The number of files that share the run.
+    pub(super) objects: u32,
+    /// Its share of the keys that may race in each phase.
+    pub(super) keys: usize,
     pub(super) has_faults: bool,
     /// Whether a request can be held at its calls to a store.
     pub(super) steers: bool,
@@ -90,54 +98,76 @@ impl Terms {
         self.accepted.iter().any(|cause| cause.may_cover(&symptom))
     }
 
-    /// Each pair of `--known` is written as a verdict prints it, with or without its anomaly.
-    pub(super) fn of(plan: &Plan, file: &RequestFile) -> Result<Self, String> {
+    /// The position and the terms of each file that races. Each pair of `--known` is written as a verdict prints it, with
+    /// or without its anomaly.
+    pub(super) fn of_all(plan: &Plan, api: &Api) -> Result<Vec<(usize, Self)>, String> {
+        let known = api.known();
+        let (races, others): (Vec<_>, Vec<_>) = plan.settings.accepted(&known).partition(|it| is_race(it));
+        let of_file =
+            |file: &Arc<RequestFile>| Terms { is_draft: api.is_draft(file), ..Terms::common(plan, &others) };
+        let mut all = Vec::from_iter(api.files.iter().map(of_file).enumerate());
+        for cause in races {
+            let (at, pair) = find_pair(api, cause).ok_or_else(|| no_such_pair(api, cause))?;
+            all[at].1.accept(cause, pair);
+        }
+        for broken in plan.settings.again.iter().flatten() {
+            let gone = || format!("--again: {} no longer race in the files of this run", broken.pair);
+            let (at, pair) = broken.pair.parse().ok().and_then(|it| find_pair(api, &it)).ok_or_else(gone)?;
+            all[at].1.ask_again(broken, pair, &api.files[at]);
+        }
+        if all.iter().any(|(_, terms)| terms.is_again()) {
+            all.retain(|(_, terms)| terms.is_again());
+        }
+        // The setups count as one more pair.
+        let weight = |at: usize| api.files[at].pairs().len() + 1;
+        let weights: usize = all.iter().map(|(at, _)| weight(*at)).sum();
+        let objects = all.len() as u32;
+        for (at, terms) in &mut all {
+            terms.objects = objects;
+            // A service that Ordeal did not start keeps the records.
+            let share = (plan.keys as usize * weight(*at)).div_ceil(weights);
+            terms.keys = if terms.url.is_some() { share } else { usize::MAX };
+        }
+        Ok(all)
+    }
+
+    fn common(plan: &Plan, accepted: &[&KnownCause]) -> Self {
         let steers = plan.settings.steers == Some(true);
         let interrupts = |step: &FaultStep| {
             step.marks.stage.as_deref() == Some(INTERRUPTED_WRITES_STAGE) && step.fault == LOSE_RESPONSE
         };
-        let mut terms = Terms {
+        let of_campaign = plan.settings.known_to_campaign.iter().flatten();
+        Terms {
             has_faults: !plan.all_fault_kinds().is_empty(),
             steers,
             has_tries: plan.settings.tries.is_some(),
             interrupts_commits: steers && plan.faults.iter().any(interrupts),
             patience: plan.ready_timeout(),
             url: plan.options.get(URL_TARGET).filter(|_| plan.target == URL_TARGET).cloned(),
+            accepted: of_campaign.chain(accepted.iter().copied()).cloned().collect(),
             ..Terms::default()
-        };
-        terms.accepted.extend(plan.settings.known_to_campaign.iter().flatten().cloned());
-        for cause in plan.settings.accepted(&file.known) {
-            if !is_race(cause) {
-                terms.accepted.push(cause.clone());
-                continue;
-            }
-            let pair = pair_of(file, cause).ok_or_else(|| {
-                format!(
-                    "--known '{cause}': expected two requests of {} that race, as in 'pay with cancel'",
-                    file.name
-                )
-            })?;
-            match cause.anomaly() {
-                Some(FAILED_REQUEST) => terms.failing.push(pair),
-                Some(REPEATED_EFFECT) => terms.known_repeats.push(pair),
-                Some(_) => terms.known.push(pair),
-                None => {
-                    terms.known_wholly.push(pair);
-                    terms.known.push(pair);
-                    terms.known_repeats.push(pair);
-                }
+        }
+    }
+
+    fn accept(&mut self, cause: &KnownCause, pair: [usize; 2]) {
+        match cause.anomaly() {
+            Some(FAILED_REQUEST) => self.failing.push(pair),
+            Some(REPEATED_EFFECT) => self.known_repeats.push(pair),
+            Some(_) => self.known.push(pair),
+            None => {
+                self.known_wholly.push(pair);
+                self.known.push(pair);
+                self.known_repeats.push(pair);
             }
         }
-        for BrokenPair { pair, tries, is_steered, requests } in plan.settings.again.iter().flatten() {
-            let gone = || format!("--again: {pair} no longer race in {}", file.name);
-            let pair = pair.parse().ok().and_then(|it| pair_of(file, &it)).ok_or_else(gone)?;
-            let needed = terms.again.entry(pair).or_default();
-            let count = if *is_steered { &mut needed.steered } else { &mut needed.timed };
-            *count = (*count).max(*tries as usize);
-            let witness = requests.as_ref().and_then(|it| Sequence::of_names(file, it));
-            terms.witnesses.extend(witness.filter(|it| it.racing() == 2));
-        }
-        Ok(terms)
+    }
+
+    fn ask_again(&mut self, broken: &BrokenPair, pair: [usize; 2], file: &RequestFile) {
+        let needed = self.again.entry(pair).or_default();
+        let count = if broken.is_steered { &mut needed.steered } else { &mut needed.timed };
+        *count = (*count).max(broken.tries as usize);
+        let witness = broken.requests.as_ref().and_then(|it| Sequence::of_names(file, it));
+        self.witnesses.extend(witness.filter(|it| it.racing() == 2));
     }
 }
 
@@ -145,6 +175,16 @@ impl Terms {
 pub fn is_race(cause: &KnownCause) -> bool {
     let is_own = |anomaly: &str| RULES.all().any(|rule| rule.anomalies.contains(&anomaly));
     cause.anomaly().is_none_or(|anomaly| is_own(anomaly) && cause.has_line())
+}
+
+fn find_pair(api: &Api, cause: &KnownCause) -> Option<(usize, [usize; 2])> {
+    api.files.iter().enumerate().find_map(|(at, file)| Some((at, pair_of(file, cause)?)))
+}
+
+fn no_such_pair(api: &Api, cause: &KnownCause) -> String {
+    let example = api.files.iter().find_map(|file| Some(file.pair_name(*file.pairs().first()?)));
+    let example = example.unwrap_or_default().replace('`', "");
+    format!("--known '{cause}': expected two requests of one file that race, as in '{example}'")
 }
 
 fn pair_of(file: &RequestFile, cause: &KnownCause) -> Option<[usize; 2]> {

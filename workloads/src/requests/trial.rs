@@ -4,7 +4,7 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
-use ordeal_core::{ErrorKind, Event, EventKind, Interruption, RaceRequests, RunEvent, Schedule, Share};
+use ordeal_core::{ErrorKind, Event, EventKind, Interruption, RaceRequests, Schedule, Share};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -421,12 +421,10 @@ impl Trials {
         }
     }
 
-    /// Adds the schedule of a race that has ended, if this event has one.
-    pub(super) fn add_schedule(&mut self, event: &Event) {
-        if let Some(RunEvent::Steered(schedule)) = RunEvent::of(event)
-            && let Some(&at) = self.positions.get(&schedule.key)
-        {
-            self.all[at].schedule = Some(schedule);
+    /// Adds the schedule of a race that has ended, if its key is one of these.
+    pub(super) fn add_schedule(&mut self, schedule: &Schedule) {
+        if let Some(&at) = self.positions.get(&schedule.key) {
+            self.all[at].schedule = Some(schedule.clone());
         }
     }
 

@@ -39,8 +39,9 @@ pub(crate) struct RunArgs {
     /// addresses; the exit code is the verdict. It can use `ordeal inject` and `ordeal heal`
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["workload", "availability", "rate", "concurrency", "keys", "max_outage", "warmup"])]
     pub(crate) load: Option<String>,
-    /// Race the requests of this `.http` file. The results must be those of one request at a time
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["workload", "load"])]
+    /// Race the writes of this OpenAPI document, as a file or a URL of the service, or those of this `.http` file or folder.
+    /// The results must be those of one request at a time. A file with only a login applies to all; may be repeated
+    #[arg(long, value_name = "PATH", conflicts_with_all = ["workload", "load"])]
     pub(crate) requests: Vec<PathBuf>,
     /// Send the requests to this running service. It must be on this machine, gets no faults, and keeps the records
     #[arg(long, requires = "requests", conflicts_with_all = ["workload", "load", "target", "plan", "stages", "speed"])]
@@ -233,7 +234,7 @@ impl RunArgs {
         request.workload = self.workload.clone();
         request.plan = self.plan.clone();
         request.load = self.load.clone();
-        request.requests = self.requests.first().cloned();
+        request.requests = self.requests.clone();
         request.known = self.known.clone();
         request.known_to_campaign = self.known_to_campaign.clone();
         request.stores = self.store.clone();

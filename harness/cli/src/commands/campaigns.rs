@@ -151,9 +151,6 @@ pub(super) fn target_words(workload: Option<&String>, targets: &[String], withou
 /// Parses arguments of `ordeal run` that another command has received.
 pub(super) fn run_arguments(words: &[String]) -> anyhow::Result<RunArgs> {
     match Args::try_parse_from(["ordeal", "run"].into_iter().chain(words.iter().map(String::as_str))) {
-        Ok(Args { command: Command::Run(run), .. }) if run.requests.len() > 1 => {
-            usage("--requests is given twice")
-        }
         Ok(Args { command: Command::Run(run), .. }) => Ok(*run),
         Ok(_) => usage("expected the arguments of `ordeal run`"),
         Err(error) => usage(format!("arguments of `ordeal run`: {error}")),

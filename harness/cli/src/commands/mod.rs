@@ -23,5 +23,6 @@ pub(crate) mod run;
 pub(crate) mod schema;
 pub(crate) mod session;
 pub(crate) mod show;
+mod started;
 pub(crate) mod target;
 pub(crate) mod test;

@@ -1,5 +1,7 @@
 //! `ordeal run` and `ordeal up`. Both return the exit code, which may be that of the user's command.
 
+use std::ops::ControlFlow;
+
 use ordeal_engine::run::resolve::resolve;
 use ordeal_engine::run::session::{self, SessionOptions};
 use ordeal_engine::run::{again, run};
@@ -8,7 +10,7 @@ use ordeal_planner::{PlanError, RunRequest, manifest_of};
 use ordeal_targets::{build_images, nearest_stack};
 use ordeal_test::stacks::run_stack;
 
-use super::drafts::Inputs;
+use super::drafts::Document;
 use crate::args::{RunArgs, UpArgs};
 use crate::events::{events, show};
 use crate::exit::{print, print_data, print_verdict, usage};
@@ -21,17 +23,20 @@ ordeal: this shell is in the cluster's network. Leave it (exit, or Ctrl-D) to st
     ordeal inject 'partition(NAME)'     ordeal heal          ordeal exec NAME -- ls";
 
 pub(crate) fn main(args: &RunArgs) -> anyhow::Result<u8> {
-    if let Some(inputs) = Inputs::of(&args.requests, args.url.as_deref())? {
-        return Ok(inputs.run(args.dry_run)? as u8);
-    }
     let request = match &args.again {
         Some(run) => again::request(run, args.request())?,
         None => args.request(),
     };
-    let request = prepared(request, args.cluster.stack.build)?;
-    if args.dry_run {
-        return print_plan(&request);
-    }
+    let mut request = prepared(request, args.cluster.stack.build)?;
+    let _drafts = match Document::take_from(&mut request)? {
+        Some(document) if args.dry_run => return Ok(document.list(&request)? as u8),
+        Some(document) => match document.draft_for_run(&mut request, args.cluster.out.as_deref())? {
+            ControlFlow::Continue(folder) => Some(folder),
+            ControlFlow::Break(exit) => return Ok(exit as u8),
+        },
+        None if args.dry_run => return print_plan(&request),
+        None => None,
+    };
     let resolved = resolve(&request, &events())?;
     let run = if resolved.plan.is_suite() { run_stack } else { run };
     Ok(run(resolved, &args.options(), &events(), &|judged| {
@@ -51,7 +56,7 @@ pub(super) fn prepared(mut request: RunRequest, builds: bool) -> anyhow::Result<
             return usage(format!(
                 "there is no compose.yaml, docker-compose.yml or target.toml in {} or above; name the stack with --target{}",
                 here.display(),
-                if request.requests.is_some() { ", or a running service with --url" } else { "" }
+                if request.has_requests() { ", or a running service with --url" } else { "" }
             ));
         };
         request.target = Some(folder.display().to_string());

@@ -7,41 +7,39 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::Context;
 use ordeal_commands::rehearsal::logs;
 use ordeal_commands::tryout::{KEY_RANGE, KEYS, Tried, Tryout};
 use ordeal_core::{ClusterSpec, Plan, Primary, Target, Workload, names};
-use ordeal_engine::run::{resolve, signals};
+use ordeal_engine::run::resolve;
 use ordeal_engine::{Error, Exit};
-use ordeal_planner::{Resolved, RunRequest, Scratch, record_options, record_roles, requests_of, workload_of};
-use ordeal_runner::sandbox::{self, Entered};
-use ordeal_runner::{LiveCluster, Progress, RunDir};
+use ordeal_planner::{Resolved, RunRequest, record_options, record_roles, requests_of, workload_of};
+use ordeal_runner::LiveCluster;
 use ordeal_targets::Selection;
 use ordeal_targets::manifest::Manifest;
 use ordeal_workloads::requests::{self, Requests};
-use tokio::sync::watch;
 
 use self::rehearsal::{Rehearsed, rehearse};
 use super::client::PROTOCOL_BROKEN;
-use super::drafts::Inputs;
+use super::drafts::Document;
+use super::started::{Ending, with_system};
 use crate::args::TargetCheckArgs;
 use crate::events::events;
 use crate::exit::{print, print_wrapped};
-use crate::progress::Watcher;
-use crate::terminal::{eprint, style, warn};
+use crate::terminal::{eprint, style};
 
 /// How long to wait for a primary, and the pause between two polls.
 const ELECTION_MAX: Duration = Duration::from_secs(15);
 const POLL_PAUSE: Duration = Duration::from_millis(200);
 
 pub(crate) fn check(args: &TargetCheckArgs) -> anyhow::Result<Exit> {
-    if let Some(inputs) = Inputs::of(&args.requests, args.url.as_deref())? {
-        return inputs.draft();
-    }
     let read = |target: &PathBuf| Selection::find(target, &[], &args.without.services)?.read(target);
     let manifest = args.target.as_ref().map(read).transpose().map_err(|e| Error::Usage(e.to_string()))?;
     let workload = args.workload.as_deref();
-    let mut resolved = resolved(args, workload.or(manifest.as_ref().map(|it| &*it.workload)))?;
+    let mut request = request(args, workload.or(manifest.as_ref().map(|it| &*it.workload)));
+    if let Some(document) = Document::take_from(&mut request)? {
+        return document.draft_and_list(&request);
+    }
+    let mut resolved = resolve::resolve(&request, &events())?;
     let is_of_requests = resolved.plan.workload == requests::NAME;
     let requests =
         is_of_requests.then(|| requests_of(&resolved.plan, manifest.as_ref()).map(Arc::new)).transpose()?;
@@ -49,53 +47,25 @@ pub(crate) fn check(args: &TargetCheckArgs) -> anyhow::Result<Exit> {
         resolved.workload = Arc::<Requests>::clone(requests);
     }
     resolved.workload.try_programs(&resolved.plan).map_err(Error::Usage)?;
-    // Created outside the sandbox, so that it is deleted whatever happens inside.
-    let temporary = Scratch::new().context("cannot create a directory")?;
-    let dir = RunDir::create(&temporary.path().join("try"))?;
-    if resolved.processes {
-        match sandbox::enter()? {
-            Entered::Inside => {}
-            Entered::Outside(Ok(code)) => return Ok(Exit::from_code(code)),
-            Entered::Outside(Err(signal)) => anyhow::bail!("the check was killed by {signal}"),
-        }
-    }
-    let runtime = signals::runtime()?;
-    let (_interrupt, interrupt) = watch::channel(false);
-    let progress = Arc::new(Progress::default());
-    let config = resolved.config(dir.clone(), Arc::clone(&progress), interrupt)?;
-    let checked = runtime.block_on(signals::unless_interrupted(async {
-        let cluster = LiveCluster::create(config).await?;
-        let watcher = Watcher::start(progress);
-        let started = cluster.start().await;
-        watcher.finish();
-        let tried = match (&started, &requests, &manifest) {
-            (Ok(()), Some(requests), _) => Ok(try_requests(args, &cluster, &resolved, requests).await),
-            (Ok(()), None, Some(manifest)) => {
+    with_system(&resolved, async |cluster| {
+        let (exit, rehearsed) = match (&requests, &manifest) {
+            (Some(requests), _) => try_requests(args, cluster, &resolved, requests).await,
+            (None, Some(manifest)) => {
                 let only = workload.map(|name| manifest.workload_named(name));
-                try_and_rehearse(args, &cluster, &resolved, manifest, only.as_deref()).await
+                try_and_rehearse(args, cluster, &resolved, manifest, only.as_deref()).await?
             }
-            _ => Ok((Exit::Harness, Rehearsed::Skipped)),
+            (None, None) => (Exit::Harness, Rehearsed::Skipped),
         };
-        let stopped = cluster.stop_completely(started).await;
-        let has_failed = !matches!(tried, Ok((Exit::Valid, Rehearsed::Skipped | Rehearsed::Recovered)));
-        if has_failed && resolved.processes {
-            match logs::keep(&dir, cluster.spec().founders) {
-                Ok(kept) => print_wrapped(&format!("The logs are in {}\n", kept.display())),
-                Err(error) => warn(&format!("ordeal: the logs could not be kept: {error}")),
+        let conclusion = match (&manifest, exit) {
+            (Some(_), _) => format!("{}\n", conclusion(exit, rehearsed)),
+            (None, Exit::Valid) => {
+                "The service answers. `ordeal run` with the same flags races these requests.\n".to_owned()
             }
-        }
-        stopped.context("the system could not be tried; `ordeal up --target …` starts it with a shell")?;
-        let (exit, rehearsed) = tried?;
-        if manifest.is_some() {
-            print_wrapped(&format!("{}\n", conclusion(exit, rehearsed)));
-        } else if exit == Exit::Valid {
-            print_wrapped("The service answers. `ordeal run` with the same flags races these requests.\n");
-        }
-        Ok(exit)
-    }))?;
-    checked.unwrap_or_else(|| {
-        print("The check was interrupted.\n");
-        Ok(Exit::Undecided)
+            (None, _) => String::new(),
+        };
+        let needs_logs =
+            !matches!((exit, rehearsed), (Exit::Valid, Rehearsed::Skipped | Rehearsed::Recovered));
+        Ok(Ending { exit, needs_logs, conclusion })
     })
 }
 
@@ -169,12 +139,12 @@ fn conclusion(exit: Exit, rehearsed: Rehearsed) -> &'static str {
     }
 }
 
-/// The plan that `ordeal run` would follow, without faults.
-fn resolved(args: &TargetCheckArgs, workload: Option<&str>) -> anyhow::Result<Resolved> {
+/// What `ordeal run` would be asked, without faults.
+fn request(args: &TargetCheckArgs, workload: Option<&str>) -> RunRequest {
     let mut request = RunRequest::default();
     let path = args.target.as_ref().map(|path| path.display().to_string());
     request.target = path.map(|path| if path.contains('/') { path } else { format!("./{path}") });
-    request.requests = args.requests.first().cloned();
+    request.requests = args.requests.clone();
     (request.faults, request.seed) = (Some("none".to_owned()), Some(1));
     (request.options, request.binary) = (args.options.clone(), args.binary.clone());
     request.without = args.without.services.clone();
@@ -188,7 +158,7 @@ fn resolved(args: &TargetCheckArgs, workload: Option<&str>) -> anyhow::Result<Re
             request.prepare = Some("none".to_owned());
         }
     }
-    Ok(resolve::resolve(&request, &events())?)
+    request
 }
 
 /// Tries `primary`, and each workload or `only` this one. Also returns whether there was a warning.

@@ -62,7 +62,7 @@ fn move_record(plan: &mut Plan, name: &str, text: &str) -> Result<bool, String> 
         "compose-files" => settings.compose_files = Some(json(text)?),
         "compose-without" => settings.compose_without = Some(names(text)),
         "compose-services" => settings.compose_services = Some(names(text)),
-        "requests" => settings.requests = Some(text.to_owned()),
+        "requests" => settings.requests = Some(vec![text.to_owned()]),
         "known" => {
             // These were pairs of requests, and were accepted whatever anomaly stood before them.
             let texts: Vec<String> = json(text)?;
@@ -133,7 +133,7 @@ mod tests {
             ("compose-files", r#"["../b:c.yaml"]"#, "compose_files", json!(["../b:c.yaml"])),
             ("compose-without", "proxy,mail", "compose_without", json!(["proxy", "mail"])),
             ("compose-services", "db", "compose_services", json!(["db"])),
-            ("requests", "/a/api.http", "requests", json!("/a/api.http")),
+            ("requests", "/a/api.http", "requests", json!(["/a/api.http"])),
             ("known", r#"["wrong-state:pay with cancel"]"#, "known", json!(["pay with cancel"])),
             ("suite-in", "api", "suite_in", json!("api")),
             ("suite-setup", "make migrate", "suite_setup", json!("make migrate")),

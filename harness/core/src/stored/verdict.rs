@@ -150,13 +150,14 @@ stored_fields!(RunFacts, read_facts, write_facts, {
     saved: "saved",
 }, groups: []);
 
-const REMARKS: [(Remark, &str); 14] = [
+const REMARKS: [(Remark, &str); 15] = [
     (Remark::Note, "notes"),
     (Remark::Caveat, "caveats"),
     (Remark::LeftOut, "left_out"),
     (Remark::NotCounted, "failures_not_counted"),
     (Remark::Standstill, "standstills"),
     (Remark::Progress, "progress"),
+    (Remark::Coverage, "coverage"),
     (Remark::Stage, "stages"),
     (Remark::UntriedGroup, "untried"),
     (Remark::UntriedLongFault, "untried_long_faults"),

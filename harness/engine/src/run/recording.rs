@@ -51,7 +51,7 @@ pub struct Recording<'a> {
 
 impl<'a> Recording<'a> {
     /// Creates the run directory with its plan, and announces the run.
-    pub fn create(files: &'a RunFiles, resolved: &Resolved, events: &'a Events) -> Result<Self> {
+    pub fn create(files: &'a RunFiles, resolved: &mut Resolved, events: &'a Events) -> Result<Self> {
         match &files.pcap {
             Some(_) if !resolved.processes => return usage("--pcap: the target has no network to capture"),
             Some(pcap) if pcap.exists() => {
@@ -61,6 +61,10 @@ impl<'a> Recording<'a> {
         }
         resolved.workload.try_programs(&resolved.plan).map_err(Error::Usage)?;
         let dir = create_dir(files.out.as_deref(), resolved)?;
+        if let Some(drafted) = &mut resolved.plan.settings.drafted {
+            let kept = copy_files(Path::new(drafted), &dir.drafts()).at(&dir.drafts())?;
+            *drafted = kept.display().to_string();
+        }
         let plan = &resolved.plan;
         std::fs::write(dir.plan(), plan.to_json()).at(&dir.plan())?;
         events.send(Event::RunCreated { plan, target: resolved.target.name(), dir: dir.path() });
@@ -99,7 +103,9 @@ impl<'a> Recording<'a> {
     pub(crate) fn begin_again(&self, plan: &Plan) -> Result<()> {
         let emptied = || -> io::Result<()> {
             let run = self.dir.path();
-            beneath::list(run, run)?.iter().try_for_each(|path| beneath::remove(run, path))?;
+            let mut recorded = beneath::list(run, run)?;
+            recorded.retain(|path| *path != self.dir.drafts());
+            recorded.iter().try_for_each(|path| beneath::remove(run, path))?;
             // It is gone already if it was in the directory.
             let _ = self.files.pcap.as_ref().map(std::fs::remove_file);
             std::fs::write(self.dir.plan(), plan.to_json())
@@ -179,6 +185,18 @@ impl<'a> Recording<'a> {
             self.events.send(Event::DataNotDeleted(self.dir.path(), error));
         }
     }
+}
+
+/// Copies the files of a folder into a new one, and returns its absolute path.
+fn copy_files(from: &Path, to: &Path) -> io::Result<PathBuf> {
+    std::fs::create_dir(to)?;
+    for entry in from.read_dir()? {
+        let entry = entry?;
+        if entry.file_type()?.is_file() {
+            std::fs::copy(entry.path(), to.join(entry.file_name()))?;
+        }
+    }
+    std::path::absolute(to)
 }
 
 /// Injecting and verifying faults needs file descriptors.

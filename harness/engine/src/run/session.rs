@@ -28,7 +28,7 @@ pub struct SessionOptions {
 
 /// Returns like [`crate::run::run`]; the exit code may be that of the command.
 pub fn up(
-    resolved: Resolved,
+    mut resolved: Resolved,
     options: &SessionOptions,
     events: &Events,
     show: &dyn Fn(&Judged<'_>),
@@ -36,7 +36,7 @@ pub fn up(
     let terminal = if options.serve { None } else { Terminal::find() };
     let owner = if options.serve { Owner::parent() } else { Owner::child(options.command.clone(), terminal) };
     let endpoint = Endpoint::new()?;
-    let recording = Recording::create(&options.files, &resolved, events)?;
+    let recording = Recording::create(&options.files, &mut resolved, events)?;
     match recording.enter_sandbox(&resolved).transpose() {
         None => inside(resolved, &recording, endpoint, owner, options, show),
         Some(ended) => {

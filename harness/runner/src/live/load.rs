@@ -198,8 +198,10 @@ impl LiveCluster {
     pub(super) async fn run_undisturbed(&self, generator: Box<dyn Generator>) -> Result<(), RunError> {
         let progress = &self.config.progress;
         let (stop, stopped) = watch::channel(*self.config.interrupt.borrow());
+        let tell_news = || self.config.workload.take_news().into_iter().for_each(|line| progress.tell(line));
         let watch = async {
             loop {
+                tell_news();
                 *mutex::lock(&progress.activity) = self.config.workload.activity();
                 // The final reads also follow a violation.
                 let ends_load =
@@ -217,6 +219,7 @@ impl LiveCluster {
             outcome = self.clients.load(&source, workers, &stopped) => outcome,
             never = watch => never,
         };
+        tell_news();
         *mutex::lock(&progress.activity) = None;
         self.clients.allow_slowness(false);
         self.clients.parked().clear();

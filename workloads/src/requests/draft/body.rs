@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::node::Node;
 use super::outcome::Skip;
-use super::words::{is_address, is_id, is_name, is_reference, words};
+use super::words::{is_address, is_id, is_name, is_quantity, is_reference, words};
 use crate::requests::file::template::{Part, Template, pattern};
 
 const DEPTH_MAX: usize = 5;
@@ -127,7 +127,7 @@ impl Filler<'_> {
         let names_object = match (self.refer)(name, is_number) {
             Referent::Created(part) => return Ok(typed(part)),
             Referent::Foreign => true,
-            Referent::Nothing => is_id(name) || (is_number && is_reference(name)),
+            Referent::Nothing => is_id(name) || (is_number && !is_quantity(name, schema)),
         };
         if !is_number {
             return Ok(self.string(schema, name, names_object));

@@ -79,6 +79,15 @@ impl<'d> Catalog<'d> {
         self.resources.iter().find(|it| it.shape == shape)
     }
 
+    /// The last steps of its path that tell it from the others.
+    pub(super) fn short_name(&self, resource: &Resource<'d>) -> &'d Shape<'d> {
+        let own = collection(resource.shape);
+        let is_unique = |end: &&Shape<'d>| {
+            self.resources.iter().filter(|it| collection(it.shape).ends_with(end)).count() == 1
+        };
+        (0..own.len()).rev().map(|at| &own[at..]).find(is_unique).unwrap_or(own)
+    }
+
     fn creators(&self, shape: &Shape<'d>) -> Vec<&'d Operation<'d>> {
         let collection = collection(shape);
         let parent = owner(collection);

@@ -18,6 +18,8 @@ mod trial;
 mod words;
 
 use std::collections::BTreeSet;
+use std::path::Path;
+use std::{fs, io};
 
 use serde_json::Value;
 
@@ -25,10 +27,11 @@ use self::candidates::Candidates;
 use self::catalog::{Catalog, Resource};
 use self::document::Operation;
 use self::objects::Objects;
-pub use self::outcome::{DraftError, Outcome, Skip, Write};
+pub use self::outcome::{DraftError, Outcome, Skip, Write, share};
 use self::sender::Sender;
 use self::step::{Names, one_line};
 use self::trial::{Trial, Tried};
+use super::file::Kind;
 pub use super::file::login::Login;
 pub use super::live::probe::Endpoint;
 use super::live::probe::Probe;
@@ -36,17 +39,21 @@ use super::live::probe::Probe;
 /// An object with more writes gets several files, because pairs grow with the square of their number.
 const WRITES_PER_FILE_MAX: usize = 7;
 
-/// A file of requests.
+/// The file beside the drafts that has all writes.
+pub(super) const WRITES: &str = "writes.json";
+
+/// A file of requests, without its login.
 #[derive(Debug)]
 pub struct Draft {
-    /// Its name, without a folder.
-    pub name: String,
-    /// Its text, which begins with the login.
-    pub text: String,
+    /// The name of its object.
+    name: String,
+    text: String,
+    /// The position of the operation and the name of each setup and write.
+    requests: Vec<(usize, String)>,
 }
 
 /// The result of [`draft`].
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Drafting {
     /// The files.
     pub drafts: Vec<Draft>,
@@ -58,20 +65,40 @@ pub struct Drafting {
     pub halt: Option<DraftError>,
 }
 
+impl Drafting {
+    /// Saves its files and its writes in a folder, where a run reads them.
+    ///
+    /// # Errors
+    /// Those of the file system.
+    pub fn save(&self, folder: &Path) -> io::Result<()> {
+        fs::create_dir_all(folder)?;
+        for Draft { name, text, .. } in &self.drafts {
+            fs::write(folder.join(format!("{name}.http")), text)?;
+        }
+        fs::write(folder.join(WRITES), serde_json::to_vec_pretty(&self.writes)?)
+    }
+}
+
 /// The writes of a document, each planned or skipped. Nothing is sent.
 ///
 /// # Errors
 /// If it is not an OpenAPI document.
 pub fn preview(document: &Value) -> Result<Vec<Write>, DraftError> {
     let operations = document::operations(document)?;
-    Ok(writes(&operations, &Catalog::new(&operations).outcomes))
+    Ok(writes(&operations, &Catalog::new(&operations).outcomes, &[]))
 }
 
-/// Tries the planned writes on the service, in which their records stay.
+/// Tries the planned writes on the service, in which their records stay. `show` gets the number of objects that are done,
+/// and of all.
 ///
 /// # Errors
 /// If it is not an OpenAPI document, or the login fails.
-pub fn draft(document: &Value, endpoint: &Endpoint, login: &Login) -> Result<Drafting, DraftError> {
+pub fn draft(
+    document: &Value,
+    endpoint: &Endpoint,
+    login: &Login,
+    show: &dyn Fn(usize, usize),
+) -> Result<Drafting, DraftError> {
     let operations = document::operations(document)?;
     let catalog = Catalog::new(&operations);
     let probe = Probe::log_in(endpoint, login.file.clone()).map_err(DraftError::Service)?;
@@ -79,11 +106,12 @@ pub fn draft(document: &Value, endpoint: &Endpoint, login: &Login) -> Result<Dra
     let mut objects = Objects::new(&catalog, Sender::new(probe, login.blank().clone()), names);
     let mut file_names = Names::default();
     let mut drafts = Vec::new();
-    for resource in &catalog.resources {
+    for (done, resource) in catalog.resources.iter().enumerate() {
+        show(done, catalog.resources.len());
         match try_object(&mut objects, resource) {
             Ok((trial, tried)) => {
-                for text in files(&mut objects, login, &trial, tried) {
-                    drafts.push(Draft { name: file_names.fresh(resource.shape) + ".http", text });
+                for draft in files(&mut objects, login, &trial, tried) {
+                    drafts.push(Draft { name: file_names.fresh(catalog.short_name(resource)), ..draft });
                 }
             }
             Err(skip) => catalog
@@ -96,11 +124,18 @@ pub fn draft(document: &Value, endpoint: &Endpoint, login: &Login) -> Result<Dra
     let untried = objects.outcomes.iter_mut().filter(|it| **it == Outcome::Planned);
     untried.for_each(|it| *it = Outcome::Skipped(Skip::ForeignId));
     let Sender { sent, halt, .. } = objects.sender;
-    Ok(Drafting { drafts, writes: writes(&operations, &objects.outcomes), requests: sent, halt })
+    Ok(Drafting { writes: writes(&operations, &objects.outcomes, &drafts), drafts, requests: sent, halt })
 }
 
-fn writes(operations: &[Operation<'_>], outcomes: &[Outcome]) -> Vec<Write> {
+fn writes(operations: &[Operation<'_>], outcomes: &[Outcome], drafts: &[Draft]) -> Vec<Write> {
+    let mut names = vec![Vec::new(); operations.len()];
+    for draft in drafts {
+        for (operation, name) in &draft.requests {
+            names[*operation].push(format!("{}/{name}", draft.name));
+        }
+    }
     let write = |it: &Operation<'_>| Write {
+        requests: names[it.index].clone(),
         route: one_line(&format!("{} {}", it.method, it.path)),
         outcome: match &outcomes[it.index] {
             Outcome::Refused(error) => Outcome::Refused(one_line(error)),
@@ -131,8 +166,8 @@ fn try_object<'d>(
     Ok((trial, tried))
 }
 
-/// The texts of an object's files. The first has the writes that have failed, as comments.
-fn files(objects: &mut Objects<'_>, login: &Login, trial: &Trial<'_>, tried: Vec<Tried<'_>>) -> Vec<String> {
+/// An object's files, without their names. The first has the writes that have failed, as comments.
+fn files(objects: &mut Objects<'_>, login: &Login, trial: &Trial<'_>, tried: Vec<Tried<'_>>) -> Vec<Draft> {
     let (mut kept, mut failed): (Vec<_>, Vec<_>) =
         tried.into_iter().partition(|it| it.outcome == Outcome::Drafted);
     failed.iter().for_each(|it| objects.record(it.step.operation, it.outcome.clone()));
@@ -140,15 +175,15 @@ fn files(objects: &mut Objects<'_>, login: &Login, trial: &Trial<'_>, tried: Vec
     failed.dedup_by_key(|it| it.step.operation);
     kept.sort_by_key(|it| it.candidate.topic);
     let count = kept.len().div_ceil(WRITES_PER_FILE_MAX).max(1);
-    let mut texts = Vec::new();
+    let mut drafts = Vec::new();
     for writes in kept.chunks(kept.len().div_ceil(count).max(1)) {
         let mut names = BTreeSet::new();
         let setups = trial.setups.iter().chain(writes.iter().flat_map(|it| &it.candidate.setups));
         let reads = BTreeSet::from_iter(writes.iter().flat_map(|it| &it.reads).chain([&0]));
         let reads = reads.into_iter().map(|at| &trial.reads[*at].step);
         let steps = setups.chain(writes.iter().map(|it| &it.step)).chain(reads);
-        let mut text = login.text.clone();
-        text.extend(steps.filter(|it| names.insert(&it.name)).map(|it| it.block(None)));
+        let steps = Vec::from_iter(steps.filter(|it| names.insert(&it.name)));
+        let mut text = String::from_iter(steps.iter().map(|it| it.block(None)));
         text.extend(failed.drain(..).map(|it| match &it.outcome {
             Outcome::Refused(error) => it.step.block(Some(error)),
             _ => it.step.block(Some("no read shows an effect")),
@@ -158,8 +193,10 @@ fn files(objects: &mut Objects<'_>, login: &Login, trial: &Trial<'_>, tried: Vec
             .map_or_else(|error| Outcome::Unusable(one_line(&error.to_string())), |()| Outcome::Drafted);
         writes.iter().for_each(|it| objects.record(it.step.operation, outcome.clone()));
         if outcome == Outcome::Drafted {
-            texts.push(text.trim_start().to_owned());
+            let racing = steps.iter().filter(|it| matches!(it.kind, Kind::Setup | Kind::Write));
+            let requests = racing.map(|it| (it.operation, it.name.clone())).collect();
+            drafts.push(Draft { name: String::new(), text: text.trim_start().to_owned(), requests });
         }
     }
-    texts
+    drafts
 }

@@ -1,6 +1,8 @@
 //! What has become of each write of a document.
 
 use ordeal_core::OpError;
+use ordeal_core::text::count;
+use serde::{Deserialize, Serialize};
 
 /// Why nothing can be drafted.
 #[derive(Debug, thiserror::Error)]
@@ -19,8 +21,9 @@ pub enum DraftError {
     Requests(usize),
 }
 
-/// Why a write is not tried. It is displayed as the end of a sentence that begins with "because".
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+/// Why a write is not tried.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, thiserror::Error)]
+#[serde(rename_all = "kebab-case")]
 pub enum Skip {
     /// Its object is lacking.
     #[error("its object could not be created, or not be proved to be new")]
@@ -31,8 +34,8 @@ pub enum Skip {
     /// It acts on a whole collection, or on or below an object that no request creates.
     #[error("it could change records that existed before")]
     NotOwn,
-    /// Its body requires an id.
-    #[error("it needs the id of an object that could not be created")]
+    /// Its body requires an id, or a number that is not known to be a quantity.
+    #[error("its body needs what may be the id of an object that could not be created")]
     ForeignId,
     /// Its body is a form or a file.
     #[error("its body is not JSON")]
@@ -49,7 +52,8 @@ pub enum Skip {
 }
 
 /// Of several tries of one write, the greatest counts.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Outcome {
     /// It would be tried. Only a preview has this.
     Planned,
@@ -67,11 +71,42 @@ pub enum Outcome {
     Drafted,
 }
 
+impl Outcome {
+    /// Why a write with this outcome has not raced.
+    pub fn reason(&self) -> String {
+        match self {
+            Outcome::Planned => "it stays within objects that Ordeal creates",
+            Outcome::Skipped(skip) => return skip.to_string(),
+            Outcome::Refused(_) => "the service refuses it",
+            Outcome::NoEffect => "no read shows an effect",
+            Outcome::Setup => "it only creates objects",
+            Outcome::Unusable(_) => "a run would refuse its draft",
+            Outcome::Drafted => "it was drafted, but no race of it was judged",
+        }
+        .to_owned()
+    }
+
+    /// The words of the service, or of the check of its draft.
+    pub fn error(&self) -> Option<&str> {
+        if let Outcome::Refused(error) | Outcome::Unusable(error) = self { Some(error) } else { None }
+    }
+}
+
+/// That so many of the ordinary writes have done this: `37 of 80 writes raced`.
+pub fn share(all: &[Write], reached: usize, verb: &str) -> String {
+    let is_aside = |it: &&Write| matches!(it.outcome, Outcome::Skipped(Skip::Access | Skip::OtherHost));
+    let aside = all.iter().filter(is_aside).count();
+    let text = format!("{reached} of {} {verb}", count(all.len() - aside, "write"));
+    if aside > 0 { format!("{text}, apart from {aside} about access or other hosts") } else { text }
+}
+
 /// An operation of the document that may change something.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Write {
     /// Its method and its path, in one line.
     pub route: String,
     /// What has become of it.
     pub outcome: Outcome,
+    /// The names of its requests in a run of all drafts.
+    pub requests: Vec<String>,
 }

@@ -4,7 +4,6 @@ use serde_json::json;
 use super::body::{Purpose, Recipe, Referent, body};
 use super::step::Step;
 use super::*;
-use crate::requests::file::Kind;
 
 const KEYWORDS: &str =
     "$ref allOf anyOf type properties required items enum const default example minimum a {{a}}";
@@ -35,7 +34,7 @@ fn draw(rng: &mut Rng, depth: u64) -> Value {
 
 #[test]
 fn any_document_gives_requests_in_which_its_text_stays_text() {
-    let login = Login::read(None).unwrap();
+    let login = Login::read(&[]).unwrap();
     let mut rng = Rng::new(129);
     let mut bodies = 0;
     for _ in 0..500 {

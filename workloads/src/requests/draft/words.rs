@@ -16,6 +16,11 @@ const ID: &str = "id uuid guid pk";
 /// A number with such a name is an id too.
 const REFERENCE: &str =
     "parent index number from to source target destination assignee author sender recipient";
+/// Any other number may be an id.
+const QUANTITY: &str = "amount count quantity qty total sum balance price cost credit stock limit max min maximum minimum \
+    size length width height weight depth priority sort position rank score rating percent percentage rate ratio second \
+    minute hour day month year ms time timeout duration delay interval ttl age retry slot capacity point offset value \
+    delta increment rollout dimension seat vote unit cent fee discount threshold estimate progress concurrency";
 /// An action with such a word may change more than the objects that it names.
 const SWEEPING: &str = "all except other purge prune clear cleanup truncate wipe replace reorder keep retain";
 
@@ -81,6 +86,13 @@ pub(super) fn is_id(field: &str) -> bool {
 /// Whether a number in this field would probably name an object.
 pub(super) fn is_reference(field: &str) -> bool {
     [ID, REFERENCE, ACCESS].iter().any(|list| ends_with_word(field, list))
+}
+
+/// Whether a number in this field is known to name no object.
+pub(super) fn is_quantity(field: &str, schema: &Node<'_>) -> bool {
+    let has_default = schema.get("default").as_f64().is_some_and(|it| it != 0.0);
+    let is_fraction = ["float", "double", "decimal"].contains(&schema.text("format"));
+    !is_reference(field) && (has_word(field, QUANTITY) || has_default || is_fraction)
 }
 
 /// The kind of object that a field such as `flow_id`, `pool_name` or `labels` names.

@@ -22,7 +22,8 @@ const COMMON: &str = "$shared";
 type Dotenv = BTreeMap<String, Result<String, String>>;
 
 pub(super) struct Environment<'a> {
-    folder: &'a Path,
+    /// Those of the login come first.
+    folders: Vec<&'a Path>,
     pub(super) process: &'a BTreeMap<String, String>,
     /// The environment that the file names.
     chosen: Option<&'a str>,
@@ -38,11 +39,11 @@ pub(super) struct Setting {
 
 impl<'a> Environment<'a> {
     pub(super) fn new(
-        folder: &'a Path,
+        folders: Vec<&'a Path>,
         process: &'a BTreeMap<String, String>,
         chosen: Option<&'a str>,
     ) -> Self {
-        Environment { folder, process, chosen, dotenv: OnceCell::new(), files: OnceCell::new() }
+        Environment { folders, process, chosen, dotenv: OnceCell::new(), files: OnceCell::new() }
     }
 
     /// The files with these names in the nearest folder that has any.
@@ -50,7 +51,8 @@ impl<'a> Environment<'a> {
         let within = |folder: &Path| {
             Vec::from_iter(names.iter().map(|name| folder.join(name)).filter(|path| path.is_file()))
         };
-        self.folder.ancestors().map(within).find(|found| !found.is_empty()).unwrap_or_default()
+        let all = self.folders.iter().flat_map(|folder| folder.ancestors());
+        all.map(within).find(|found| !found.is_empty()).unwrap_or_default()
     }
 
     pub(super) fn in_dotenv(&self, name: &str) -> Result<Option<String>, String> {

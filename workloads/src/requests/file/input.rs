@@ -1,7 +1,7 @@
 //! The files that are read for the requests, their limits, and their mistakes.
 
 use std::cell::Cell;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The largest file of requests, and the largest body in a file of its own.
 const FILE_BYTES_MAX: u64 = 256 << 10;
@@ -21,6 +21,47 @@ pub(super) struct Flaw {
 impl Flaw {
     pub(super) fn at(line: usize) -> impl Fn(String) -> Flaw {
         move |why| Flaw { line: Some(line), why }
+    }
+}
+
+/// Why a file of requests cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[error("{file}{}: {why}", line.map(|line| format!(":{line}")).unwrap_or_default())]
+pub struct FileError {
+    file: String,
+    line: Option<usize>,
+    why: String,
+}
+
+impl FileError {
+    pub(in crate::requests) fn new(path: &Path, why: impl Into<String>) -> Self {
+        FileError { file: path.display().to_string(), line: None, why: why.into() }
+    }
+}
+
+/// The text of a file of requests.
+#[derive(Clone)]
+pub(super) struct Text {
+    pub(super) path: PathBuf,
+    pub(super) text: String,
+}
+
+impl Text {
+    pub(super) fn read(path: &Path) -> Result<Self, FileError> {
+        let text = read_text(path).map_err(|why| FileError::new(path, why))?;
+        Ok(Text { path: path.to_owned(), text })
+    }
+
+    pub(super) fn folder(&self) -> &Path {
+        self.path.parent().unwrap_or(&self.path)
+    }
+
+    pub(super) fn files(&self) -> Files<'_> {
+        Files { folder: self.folder(), spent_bytes: 0.into() }
+    }
+
+    pub(super) fn error(&self, Flaw { line, why }: Flaw) -> FileError {
+        FileError { line, ..FileError::new(&self.path, why) }
     }
 }
 

@@ -222,7 +222,7 @@ fn creator<'f>(all: &Paths<'f>, collection: &[String]) -> Option<&'f Request> {
 
 /// The placeholder for the id of a new item of a collection.
 fn created_id(all: &Paths<'_>, collection: &[String]) -> Option<String> {
-    creator(all, collection).map(|it| format!("{{{{{}.response.body.$.id}}}}", it.name))
+    creator(all, collection).map(|it| format!("{{{{{}.response.body.$.id}}}}", it.own_name()))
 }
 
 fn remedy(request: &Request, path: &[String], all: &Paths<'_>) -> String {

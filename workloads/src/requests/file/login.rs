@@ -1,36 +1,42 @@
-//! A file with only `@once` requests and `@header` lines, which applies to all drafts.
+//! The files with only `@once` requests and `@header` lines, which apply to all others.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use super::FileError;
-use super::input::read_text;
+use super::input::{FileError, Text};
 use super::model::{Kind, Request, RequestFile};
+use super::objects::texts;
+use super::syntax::Source;
 
 /// These make a login a complete file of requests, and get its headers.
-const BLANKS: &str = "\n### ordeal-write\nPUT /{{key}}\n### ordeal-read\nGET /{{key}}\n";
+const BLANKS: &str = "### ordeal-write\nPUT /{{key}}\n### ordeal-read\nGET /{{key}}\n";
 
 /// The requests and headers with which a client logs in.
 pub struct Login {
-    path: PathBuf,
-    pub(in crate::requests) text: String,
+    pub(super) texts: Vec<Text>,
     pub(in crate::requests) file: RequestFile,
 }
 
 impl Login {
-    /// Without a path, it has neither requests nor headers.
+    /// That of these files and folders. It may have neither requests nor headers.
     ///
     /// # Errors
-    /// What is wrong with the file, and in which line.
-    pub fn read(path: Option<&Path>) -> Result<Self, FileError> {
-        let text =
-            path.map_or(Ok(String::new()), |it| read_text(it).map(|text| text.trim_end().to_owned() + "\n"));
-        let path = path.unwrap_or(Path::new("draft"));
-        let file = RequestFile::from_text(path, text.clone().map(|text| text + BLANKS))?;
-        if let Some(other) = file.requests.iter().rev().skip(2).find(|it| it.kind != Kind::Once) {
-            let why = "a login may only have `@header` lines, and requests with `# @once`".to_owned();
-            return Err(FileError { file: path.display().to_string(), line: Some(other.line), why });
-        }
-        Ok(Login { path: path.to_owned(), text: text.unwrap_or_default(), file })
+    /// What is wrong with any of the files, and in which line.
+    pub fn read(paths: &[PathBuf]) -> Result<Self, FileError> {
+        let (login, others) = Login::take_from(texts(paths)?)?;
+        others.iter().try_for_each(|own| RequestFile::of(&login.texts, own).map(drop))?;
+        Ok(login)
+    }
+
+    /// Also returns the other files.
+    pub(super) fn take_from(all: Vec<Text>) -> Result<(Self, Vec<Text>), FileError> {
+        let (texts, others): (Vec<_>, Vec<_>) = all.into_iter().partition(is_login);
+        // The last login gets the blame for a mistake in those so far.
+        let with_blanks = |texts: &[Text]| {
+            let path = texts.last().map(|it| it.path.clone()).unwrap_or_default();
+            RequestFile::of(texts, &Text { path, text: BLANKS.to_owned() })
+        };
+        let file = (1..=texts.len()).try_fold(with_blanks(&[])?, |_, end| with_blanks(&texts[..end]))?;
+        Ok((Login { texts, file }, others))
     }
 
     /// A request with nothing but the headers for all.
@@ -38,8 +44,14 @@ impl Login {
         &self.file.requests[self.file.requests.len() - 1]
     }
 
-    /// Whether a run accepts this file, which begins with the login.
+    /// Whether a run accepts a file with this text.
     pub(in crate::requests) fn check(&self, text: &str) -> Result<(), FileError> {
-        RequestFile::from_text(&self.path, Ok(text.to_owned())).map(drop)
+        RequestFile::of(&self.texts, &Text { path: "draft".into(), text: text.to_owned() }).map(drop)
     }
+}
+
+fn is_login(text: &Text) -> bool {
+    let mut source = Source::default();
+    source.add(&text.text, &text.files()).is_ok()
+        && source.blocks.iter().all(|it| it.mark == Some(Kind::Once))
 }

@@ -9,6 +9,7 @@ pub(super) mod keys;
 pub(super) mod limit;
 pub(super) mod login;
 mod model;
+pub(super) mod objects;
 mod shell;
 mod syntax;
 pub(super) mod template;
@@ -17,13 +18,13 @@ mod tests;
 mod variables;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 
 use ordeal_core::text::listed;
 
 use self::credentials::Credentials;
 use self::environment::Environment;
-use self::input::{Files, Flaw};
+pub use self::input::FileError;
+use self::input::{Flaw, Text};
 pub(super) use self::model::{Kind, Request, RequestFile};
 use self::syntax::{Block, Source};
 use self::template::{Part, Syntax};
@@ -32,33 +33,22 @@ use self::variables::Variables;
 /// The most lines that a note names.
 const NAMED_MAX: usize = 12;
 
-/// Why a file of requests cannot be used.
-#[derive(Debug, thiserror::Error)]
-#[error("{file}{}: {why}", line.map(|line| format!(":{line}")).unwrap_or_default())]
-pub struct FileError {
-    file: String,
-    line: Option<usize>,
-    why: String,
-}
-
 impl RequestFile {
-    pub(super) fn read(path: &Path) -> Result<Self, FileError> {
-        Self::from_text(path, input::read_text(path))
+    /// A file with the requests and headers of these logins.
+    fn of(logins: &[Text], own: &Text) -> Result<Self, FileError> {
+        let name = own.path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let parsed = Self::parse(logins, own, &ordeal_os::variables::of_process());
+        Ok(RequestFile { name, ..parsed.map_err(|flaw| own.error(flaw))? })
     }
 
-    fn from_text(path: &Path, text: Result<String, String>) -> Result<Self, FileError> {
-        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        let folder = path.parent().unwrap_or(path);
-        let text = text.map_err(|why| Flaw { line: None, why });
-        let parsed = text.and_then(|text| Self::parse(&text, folder, &ordeal_os::variables::of_process()));
-        let error = |Flaw { line, why }| FileError { file: path.display().to_string(), line, why };
-        Ok(RequestFile { name, ..parsed.map_err(error)? })
-    }
-
-    fn parse(text: &str, folder: &Path, process: &BTreeMap<String, String>) -> Result<Self, Flaw> {
-        let files = Files { folder, spent_bytes: 0.into() };
-        let source = Source::parse(text, &files)?;
-        let environment = Environment::new(folder, process, source.environment.as_deref());
+    fn parse(logins: &[Text], own: &Text, process: &BTreeMap<String, String>) -> Result<Self, Flaw> {
+        let texts = || logins.iter().chain([own]);
+        let mut source = Source::default();
+        texts().try_for_each(|it| source.add(&it.text, &it.files()))?;
+        let files = own.files();
+        source.complete(&files)?;
+        let folders = texts().map(Text::folder).collect();
+        let environment = Environment::new(folders, process, source.environment.as_deref());
         let mut credentials = Credentials::default();
         let mut file = RequestFile {
             settle_ms: source.settle_ms,

@@ -53,6 +53,11 @@ pub(in crate::requests) struct Request {
 }
 
 impl Request {
+    /// Its name without that of its file.
+    pub(super) fn own_name(&self) -> &str {
+        self.name.rsplit('/').next().unwrap_or_default()
+    }
+
     /// What it is filled with, without the encodings.
     pub(in crate::requests) fn parts(&self) -> impl Iterator<Item = &Part> {
         let headers = self.headers.iter().map(|(_, value)| value);
@@ -109,7 +114,12 @@ impl RequestFile {
 
     /// How verdicts and `--known` name two requests.
     pub(in crate::requests) fn pair_name(&self, [first, second]: [usize; 2]) -> String {
-        format!("`{}` with `{}`", self.requests[first].name, self.requests[second].name)
+        format!("{} with {}", self.quoted(first), self.quoted(second))
+    }
+
+    /// The name of a request in a sentence.
+    pub(in crate::requests) fn quoted(&self, request: usize) -> String {
+        format!("`{}`", self.requests[request].name)
     }
 
     pub(in crate::requests) fn named(&self, name: &str) -> Option<&Request> {

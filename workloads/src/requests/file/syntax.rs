@@ -114,31 +114,38 @@ pub(super) struct Source {
 }
 
 impl Source {
-    pub(super) fn parse(text: &str, files: &Files<'_>) -> Result<Source, Flaw> {
+    /// Adds the blocks of a file. Its `@header` lines go before those of earlier files.
+    pub(super) fn add(&mut self, text: &str, files: &Files<'_>) -> Result<(), Flaw> {
         let lines = Vec::from_iter((1..).zip(text.lines()));
-        let mut source = Source::default();
+        let earlier_headers = std::mem::take(&mut self.headers);
         for lines in lines.chunk_by(|_, (_, next)| !next.trim_start().starts_with("###")) {
-            source.add_block(lines, files).map_err(|mut flaw| {
+            self.add_block(lines, files).map_err(|mut flaw| {
                 let line = lines.iter().find(|(number, _)| Some(*number) == flaw.line);
                 flaw.why.extend(line.and_then(|(_, line)| invisible(line)).map(|hint| format!("; {hint}")));
                 flaw
             })?;
         }
+        self.headers.extend(earlier_headers);
+        Ok(())
+    }
+
+    /// Gives each block what applies to all.
+    pub(super) fn complete(&mut self, files: &Files<'_>) -> Result<(), Flaw> {
         let json = ("Content-Type".to_owned(), "application/json".to_owned());
         let common_bytes = size_of::<String>()
-            * (source.headers.len().pow(2) + source.ignored.concat().len() + source.unordered.concat().len())
-            + source.headers.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
-        for block in &mut source.blocks {
+            * (self.headers.len().pow(2) + self.ignored.concat().len() + self.unordered.concat().len())
+            + self.headers.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
+        for block in &mut self.blocks {
             files.spend(common_bytes).map_err(Flaw::at(block.line))?;
-            source.headers.iter().for_each(|header| block.add_missing_header(header));
+            self.headers.iter().for_each(|header| block.add_missing_header(header));
             if block.looks_like_json() && !block.is_curl {
                 block.add_missing_header(&json);
             }
             block.headers.retain(|(name, _)| !OWN_HEADERS.contains(&&*name.to_lowercase()));
-            block.ignored.extend(source.ignored.clone());
-            block.unordered.extend(source.unordered.clone());
+            block.ignored.extend(self.ignored.clone());
+            block.unordered.extend(self.unordered.clone());
         }
-        Ok(source)
+        Ok(())
     }
 
     /// The value of a variable for the request in this line. The last script before it goes first.
@@ -203,8 +210,7 @@ impl Source {
             let why = format!("a file may have at most {REQUESTS_MAX} requests; keep those of one object");
             return Err(Flaw::at(block.line)(why));
         }
-        let words = block.name.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c));
-        let name = Vec::from_iter(words.filter(|word| !word.is_empty())).join("-");
+        let name = as_one_word(&block.name);
         block.name = if name.is_empty() { block.method.to_lowercase() } else { name };
         if self.blocks.iter().any(|other| other.name == block.name) {
             block.name = format!("{}-{}", block.name, block.line);
@@ -270,6 +276,12 @@ impl Source {
         }
         Ok(())
     }
+}
+
+/// The form that a title has in the name of a request.
+pub(super) fn as_one_word(title: &str) -> String {
+    let words = title.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c));
+    Vec::from_iter(words.filter(|word| !word.is_empty())).join("-")
 }
 
 fn path_after(directive: &str, text: &str) -> Result<Vec<String>, String> {

@@ -37,6 +37,10 @@ impl Part {
     pub(in crate::requests) fn source(&self) -> &Part {
         if let Part::Encoded(_, part) = self { part.source() } else { self }
     }
+
+    pub(super) fn source_mut(&mut self) -> &mut Part {
+        if let Part::Encoded(_, part) = self { part.source_mut() } else { self }
+    }
 }
 
 /// As a file would write it.

@@ -8,7 +8,8 @@ use super::*;
 const READ: &str = "\n### get\nGET /things/{{key}}\n";
 
 fn parse_in(text: &str, folder: &Path) -> Result<RequestFile, Flaw> {
-    RequestFile::parse(text, folder, &[("API_TOKEN".to_owned(), "from-the-environment".to_owned())].into())
+    let own = Text { path: folder.join("api.http"), text: text.to_owned() };
+    RequestFile::parse(&[], &own, &[("API_TOKEN".to_owned(), "from-the-environment".to_owned())].into())
 }
 
 fn parse(text: &str) -> RequestFile {
@@ -67,7 +68,9 @@ fn read(files: &[(&str, &[u8])]) -> Result<RequestFile, String> {
     let folder = tempfile::tempdir().unwrap();
     std::fs::create_dir(folder.path().join("in")).unwrap();
     files.iter().for_each(|(name, bytes)| std::fs::write(folder.path().join(name), bytes).unwrap());
-    RequestFile::read(&folder.path().join("in/api.http")).map_err(|error| error.to_string())
+    objects::read(&[folder.path().join("in/api.http")])
+        .map(|mut all| all.remove(0))
+        .map_err(|error| error.to_string())
 }
 
 #[test]

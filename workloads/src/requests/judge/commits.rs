@@ -182,22 +182,18 @@ fn met(analysis: &Analysis<'_>) -> BTreeSet<(usize, Sequence, Interruption)> {
         .collect()
 }
 
-/// How many of the possible faults were tried, if any.
-pub(super) fn count(analysis: &Analysis<'_>) -> Option<String> {
+/// How many of the possible faults were tried, and how many there are.
+pub(super) fn count(analysis: &Analysis<'_>) -> [usize; 2] {
     let tried = met(analysis).len();
     let commits: usize = commits(analysis.spec, analysis.trials).iter().map(|(.., count)| count).sum();
-    let all = tried.max(commits * CommitFault::ALL.len());
-    (tried > 0).then(|| format!("writes met {tried} of {all} faults at their commits"))
+    [tried, tried.max(commits * CommitFault::ALL.len())]
 }
 
-/// Names the writes that have met no such fault.
-pub(super) fn spared(analysis: &Analysis<'_>) -> Option<String> {
+/// The names of the writes that have met no such fault.
+pub(super) fn spared(analysis: &Analysis<'_>) -> Vec<String> {
     let (file, met) = (analysis.spec.file, met(analysis));
     let mut spared = [file.of_kind(Kind::Setup), file.of_kind(Kind::Write)].concat();
     spared.retain(|&request| file.requests[request].method != "GET");
     spared.retain(|write| met.iter().all(|(hit, ..)| hit != write));
-    let names = words::first_few(spared.iter().map(|&write| format!("`{}`", file.requests[write].name)))?;
-    Some(format!(
-        "faults at the commits of {names} (none was seen at the store, no read names the key, or the time was up)"
-    ))
+    spared.into_iter().map(|write| file.quoted(write)).collect()
 }

@@ -9,24 +9,21 @@ use super::breakdown::Breakdown;
 use super::commits::Damage;
 use super::masks::{Field, Hidden};
 use super::pairs::{Outcome, Pairs};
-use super::spec::Moment;
+use super::spec::{Moment, Specification};
 use super::suspect::{Suspect, Symptom};
 use super::words;
-use crate::requests::file::Kind;
 use crate::requests::file::template::written_path;
+use crate::requests::file::{Kind, RequestFile};
 use crate::requests::terms::RACES_MIN;
 use crate::requests::trial::{Exchange, Purpose, Silence, Trial};
 
 /// A number is the place of a request in its file.
 pub(super) enum Doubt<'a, 't> {
+    NotBegun,
     NotAnswering(&'a Silence),
     Unrecovered(&'a Breakdown<'t>),
-    UnstableStatus {
-        request: usize,
-        statuses: [u16; 2],
-    },
+    Unsteady(Unsteady),
     Disturbed(&'a Field),
-    UnstableRead(usize),
     InvisibleWrite(usize),
     ResetNumber(&'a Field),
     /// The first of so many.
@@ -39,6 +36,68 @@ pub(super) enum Doubt<'a, 't> {
     FewRaces(String),
 }
 
+/// How a service differs from itself, even with one request at a time.
+pub(in crate::requests) enum Unsteady {
+    Status {
+        request: usize,
+        statuses: [u16; 2],
+    },
+    /// Nothing of this read is compared, so that some write has no visible effect.
+    Read(usize),
+}
+
+impl Unsteady {
+    pub(in crate::requests) fn find(spec: &Specification<'_>) -> Option<Self> {
+        if let Some((&request, &statuses)) = spec.unstable.first_key_value() {
+            return Some(Unsteady::Status { request, statuses });
+        }
+        invisible_writes(spec).next()?;
+        let is_hidden = |read: &usize| spec.hidden(Moment::Early, *read).get(&[][..]) > Some(&Hidden::Words);
+        spec.reads().into_iter().find(is_hidden).map(Unsteady::Read)
+    }
+
+    /// In words, with its remedy.
+    pub(in crate::requests) fn describe(self, file: &RequestFile) -> String {
+        match self {
+            Unsteady::Status { request, statuses: [one, other] } => format!(
+                "`{}` gets {one} or {other} after the same requests, so the service is no specification of itself; turn off \
+                 what keys share or what expires, such as a quota, or add `# @settle`",
+                file.requests[request].name
+            ),
+            Unsteady::Read(read) => format!(
+                "`{}` answers differently after the same requests, even one at a time, so nothing of it is compared. \
+                 Writes may be answered before they are stored; if that is intended, add `# @settle`",
+                file.requests[read].name
+            ),
+        }
+    }
+}
+
+fn invisible_writes(spec: &Specification<'_>) -> impl Iterator<Item = usize> {
+    spec.file.of_kind(Kind::Write).into_iter().filter(|&write| !spec.is_visible(write))
+}
+
+/// The names of the writes of a draft that have had no effect. They are left out.
+pub(super) fn invisible_drafts(Analysis { spec, terms, .. }: &Analysis<'_>) -> Vec<String> {
+    invisible_writes(spec).filter(|_| terms.is_draft).map(|write| spec.file.quoted(write)).collect()
+}
+
+/// Why a draft is left out, if it is. Once it has raced, it counts like a file of the user, because its races or the
+/// faults may have caused what it shows.
+pub(super) fn failure_of_draft(Analysis { spec, trials, terms, .. }: &Analysis<'_>) -> Option<String> {
+    let is_untried = trials.all.is_empty() || trials.silence().is_some();
+    if !terms.is_draft || is_untried || trials.of_purpose(Purpose::Load).next().is_some() {
+        return None;
+    }
+    let unsteady = Unsteady::find(spec).map(|it| it.describe(spec.file));
+    unsteady.or_else(|| spec.dead_read().map(|read| words::dead_read(spec.file, read))).or_else(|| {
+        let has_effect = spec.effects.iter().any(|(write, _)| spec.file.requests[*write].kind == Kind::Write);
+        let why =
+            "no write had an effect on a fresh key; `ordeal target check` with this file shows the answers";
+        (!has_effect).then(|| why.to_owned())
+    })
+}
+
 impl<'a, 't> Doubt<'a, 't> {
     pub(super) fn first(
         analysis: &'a Analysis<'t>,
@@ -46,6 +105,9 @@ impl<'a, 't> Doubt<'a, 't> {
         pairs: &Pairs,
     ) -> Option<Self> {
         let Analysis { spec, unread, unreplayed, trials, terms, .. } = analysis;
+        if trials.all.is_empty() {
+            return Some(Doubt::NotBegun);
+        }
         // Nothing heals a service that Ordeal has not started.
         if let Some(silence) = trials.silence().filter(|_| terms.url.is_some()) {
             return Some(Doubt::NotAnswering(silence));
@@ -53,22 +115,14 @@ impl<'a, 't> Doubt<'a, 't> {
         if let Some(breakdown) = analysis.breakdown.as_ref().filter(|it| it.lack(terms.patience).is_some()) {
             return Some(Doubt::Unrecovered(breakdown));
         }
-        if let Some((&request, &statuses)) = spec.unstable.first_key_value() {
-            return Some(Doubt::UnstableStatus { request, statuses });
+        if let Some(unsteady) = Unsteady::find(spec) {
+            return Some(Doubt::Unsteady(unsteady));
         }
         if let Some(disturbance) = &spec.disturbance {
             return Some(Doubt::Disturbed(&disturbance.field));
         }
-        if let Some(write) = spec.file.of_kind(Kind::Write).into_iter().find(|&write| !spec.is_visible(write))
-        {
-            let is_hidden =
-                |read: &usize| spec.hidden(Moment::Early, *read).get(&[][..]) > Some(&Hidden::Words);
-            return Some(
-                spec.reads()
-                    .into_iter()
-                    .find(is_hidden)
-                    .map_or(Doubt::InvisibleWrite(write), Doubt::UnstableRead),
-            );
+        if let Some(write) = invisible_writes(spec).next().filter(|_| !terms.is_draft) {
+            return Some(Doubt::InvisibleWrite(write));
         }
         if let Some(field) = spec.resets.first() {
             return Some(Doubt::ResetNumber(field));
@@ -105,16 +159,8 @@ impl<'a, 't> Doubt<'a, 't> {
             Doubt::Unrecovered(breakdown) => {
                 format!("{}; the run ended before it had to recover", words::breakdown(file, breakdown))
             }
-            Doubt::UnstableStatus { request, statuses: [one, other] } => format!(
-                "`{}` gets {one} or {other} after the same requests, so the service is no specification of itself; turn off \
-                 what keys share or what expires, such as a quota, or add `# @settle`",
-                file.requests[request].name
-            ),
-            Doubt::UnstableRead(read) => format!(
-                "`{}` answers differently after the same requests, even one at a time, so nothing of it is compared. \
-                 Writes may be answered before they are stored; if that is intended, add `# @settle`",
-                file.requests[read].name
-            ),
+            Doubt::NotBegun => "the run ended before its first request".to_owned(),
+            Doubt::Unsteady(unsteady) => unsteady.describe(file),
             Doubt::InvisibleWrite(write) => format!(
                 "`{}` had no effect that is compared; add a read that shows it, a `# @setup` that it needs, or `# @settle` \
                  if it comes late. If it changes nothing, mark it `# @read`, and if it only works while a job is pending, `# @disabled`",

@@ -33,3 +33,9 @@ pub(super) fn notes<'t>(analysis: &Analysis<'t>) -> Vec<String> {
     let known = pairs.into_iter().map(|pair| (pair, Purpose::Known));
     known.chain(terms.failing.iter().map(|pair| (pair, Purpose::Load))).filter_map(note).collect()
 }
+
+/// The names of the pairs of which only the races with one request id are accepted.
+pub(super) fn only_as_repeats(Analysis { spec, terms, .. }: &Analysis<'_>) -> Vec<String> {
+    let repeats = terms.known_repeats.iter().filter(|pair| !terms.known.contains(pair));
+    repeats.map(|pair| spec.file.pair_name(*pair)).collect()
+}

@@ -30,7 +30,11 @@ pub(super) enum Outcome {
     Known,
 }
 
+#[derive(Clone)]
 struct Row {
+    /// The name of its file.
+    object: String,
+    requests: [String; 2],
     name: String,
     races: usize,
     held: usize,
@@ -120,6 +124,8 @@ impl Pairs {
             };
             let wrong_keys = cases.iter().filter(|it| it.fit.is_wrong()).count();
             Row {
+                object: file.name.clone(),
+                requests: pair.map(|it| file.requests[it].name.clone()),
                 name: file.pair_name(pair),
                 races: races.get(&pair).copied().unwrap_or(0),
                 held,
@@ -136,6 +142,17 @@ impl Pairs {
         );
         pairs.retain(|pair| analysis.terms.needed(*pair).is_some());
         Pairs(pairs.into_iter().map(row).collect())
+    }
+
+    /// Those of several files.
+    pub(super) fn together<'p>(all: impl Iterator<Item = &'p Pairs>) -> Self {
+        Pairs(all.flat_map(|pairs| pairs.0.clone()).collect())
+    }
+
+    /// The names of the requests in the pairs that have raced.
+    pub(super) fn raced_requests(&self) -> BTreeSet<&str> {
+        let raced = self.0.iter().filter(|row| row.races + row.held > 0 || row.outcome == Outcome::Broken);
+        raced.flat_map(|row| &row.requests).map(String::as_str).collect()
     }
 
     /// The first few with this outcome; `None` if there are none.
@@ -192,11 +209,13 @@ impl Pairs {
         ))
     }
 
-    pub(super) fn table(&self) -> Vec<Vec<Value>> {
-        let cells = |row: &Row| {
-            vec![json!(row.name), json!(row.races), json!(row.wrong_keys), json!(row.outcome.in_words())]
+    /// `has_objects`: whether its first column names their files.
+    pub(super) fn table(&self, has_objects: bool) -> Vec<Vec<Value>> {
+        let cells = |Row { object, name, races, wrong_keys, outcome, .. }: &Row| {
+            [json!(object), json!(name), json!(races), json!(wrong_keys), json!(outcome.in_words())]
         };
-        let headings = ["pair of requests", "races", "wrong keys", "result"].map(Value::from).to_vec();
-        [headings].into_iter().chain(self.0.iter().map(cells)).collect()
+        let headings = ["object", "pair of requests", "races", "wrong keys", "result"].map(Value::from);
+        let rows = [headings].into_iter().chain(self.0.iter().map(cells));
+        rows.map(|row| row[usize::from(!has_objects)..].to_vec()).collect()
     }
 }

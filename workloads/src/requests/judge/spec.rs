@@ -416,7 +416,7 @@ impl<'t> Specification<'t> {
     }
 
     /// Whether any replay has shown an effect of this write.
-    pub(super) fn is_visible(&self, write: usize) -> bool {
+    pub(in crate::requests) fn is_visible(&self, write: usize) -> bool {
         self.effective.iter().any(|(request, _)| *request == write)
     }
 

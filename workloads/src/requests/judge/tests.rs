@@ -13,7 +13,7 @@ use super::pairs::Pairs;
 use super::spec::Specification;
 use super::words;
 use crate::requests::answer::Received;
-use crate::requests::file::RequestFile;
+use crate::requests::file::{RequestFile, objects};
 use crate::requests::terms::Terms;
 use crate::requests::trial::{Invocation, Purpose, RequestStep, Role, Sequence, Trials};
 
@@ -42,7 +42,7 @@ impl Counter {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("api.http"), FILE).unwrap();
         let mut counter = Counter {
-            file: RequestFile::read(&folder.path().join("api.http")).unwrap(),
+            file: objects::read(&[folder.path().join("api.http")]).unwrap().remove(0),
             trials: Trials::default(),
             rng: Rng::new(seed),
             loses_updates: false,

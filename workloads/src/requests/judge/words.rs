@@ -342,16 +342,16 @@ fn shown(value: &Value) -> String {
     cut(&text, ANSWER_CHARS).into_owned()
 }
 
-/// How often these writes got an error that they never get alone; `None` if none did.
+/// How often these writes got an error that they never get alone.
 pub(super) fn unusual_errors<'e>(
     spec: &Specification<'_>,
     writes: impl Iterator<Item = &'e Exchange>,
-) -> Option<String> {
+) -> Vec<String> {
     let mut errors = BTreeMap::new();
     for write in writes.filter(|it| !it.is_success() && !spec.is_usual(it)) {
         *errors.entry((&spec.file.requests[write.step.request].name, write.status())).or_insert(0) += 1;
     }
-    first_few(errors.into_iter().map(|((name, status), times): (_, usize)| {
+    Vec::from_iter(errors.into_iter().map(|((name, status), times): (_, usize)| {
         format!("`{name}` got {} ({})", status_of(status), count(times, "time"))
     }))
 }
@@ -366,8 +366,8 @@ pub(super) fn status_of(status: Option<u16>) -> String {
     status.map_or("no answer".to_owned(), |status| status.to_string())
 }
 
-/// The parts of the reads that are not compared; `None` if all are.
-pub(super) fn not_compared(spec: &Specification<'_>) -> Option<String> {
+/// For each read, its parts that are not compared, if any.
+pub(super) fn not_compared(spec: &Specification<'_>) -> Vec<String> {
     let of_read = |read: usize| {
         let [early, late] = [Moment::Early, Moment::Late].map(|moment| spec.hidden(moment, read));
         let part = |(path, hidden): (&Vec<String>, &Hidden)| {
@@ -386,8 +386,7 @@ pub(super) fn not_compared(spec: &Specification<'_>) -> Option<String> {
         let parts = first_few(BTreeMap::from_iter(early.iter().chain(&late)).into_iter().map(part))?;
         Some(format!("in `{}`, {parts}", spec.file.requests[read].name))
     };
-    let reads = Vec::from_iter(spec.reads().into_iter().filter_map(of_read));
-    (!reads.is_empty()).then(|| format!("not compared: {}", reads.join("; ")))
+    spec.reads().into_iter().filter_map(of_read).collect()
 }
 
 /// What a read that never succeeds gets.
@@ -411,7 +410,7 @@ pub(super) fn skipped_reads(spec: &Specification<'_>) -> Option<String> {
     let compared = spec.reads();
     let mut reads = spec.file.of_kind(Kind::Read);
     reads.retain(|read| !compared.contains(read));
-    let names = first_few(reads.iter().map(|&read| format!("`{}`", spec.file.requests[read].name)))?;
+    let names = first_few(reads.iter().map(|&read| spec.file.quoted(read)))?;
     (!compared.is_empty()).then(|| {
         format!(
             "reads that are not compared, because they name no key or lack a value: {names} (`# @keyed` includes one)"
@@ -451,6 +450,7 @@ pub(in crate::requests) fn tour(spec: &Specification<'_>) -> Vec<String> {
         };
         lines.push(format!("{after}{}{effect}", answers(spec, &trial.writes, false, false)));
     }
-    lines.extend(not_compared(spec).into_iter().chain(skipped_reads(spec)));
+    lines.extend(not_compared(spec).into_iter().map(|parts| format!("not compared: {parts}")));
+    lines.extend(skipped_reads(spec));
     lines
 }

@@ -1,4 +1,4 @@
-//! Sends the requests of a file to one node, and logs in when that is needed. It follows no redirect.
+//! Sends the requests of all files to one node, and logs in when that is needed. It follows no redirect.
 //!
 //! | answer | a write | a read |
 //! |---|---|---|
@@ -48,6 +48,8 @@ const LATER_LOGIN_FACTOR: u32 = 4;
 const LOGIN_TICK: Duration = Duration::from_millis(20);
 
 pub(in crate::requests) struct RequestClient {
+    sessions: Vec<Arc<Session>>,
+    /// That of the current request.
     session: Arc<Session>,
     node: SocketAddr,
     http: HttpClient,
@@ -56,6 +58,9 @@ pub(in crate::requests) struct RequestClient {
 impl Client for RequestClient {
     fn invoke<'a>(&'a mut self, op: &'a Op) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
+            if let Some(own) = self.sessions.iter().find(|it| it.file.find(&op.f).is_some()) {
+                self.session = Arc::clone(own);
+            }
             let session = Arc::clone(&self.session);
             let (Some(request), Some(key)) = (session.file.named(&op.f), &op.key) else {
                 return Outcome::Fail(OpError::new(
@@ -102,8 +107,9 @@ fn is_racing_setup(request: &Request, input: &Invocation) -> bool {
 }
 
 impl RequestClient {
-    pub(in crate::requests) fn new(session: Arc<Session>, node: SocketAddr) -> Self {
-        RequestClient { session, node, http: HttpClient::new(node).like_an_editor() }
+    pub(in crate::requests) fn new(sessions: Vec<Arc<Session>>, node: SocketAddr) -> Self {
+        let session = sessions.first().cloned().unwrap_or_else(|| Arc::new(Session::alone(Arc::default())));
+        RequestClient { sessions, session, node, http: HttpClient::new(node).like_an_editor() }
     }
 
     fn masked(&self, answer: &Answer, key: &str) -> Value {
@@ -131,7 +137,7 @@ impl RequestClient {
         Reply { status: answer.status, body: secrets::mask_log(text.as_bytes()).into() }.quote()
     }
 
-    /// Sends a request, and once more after a new login if the service has turned it away.
+    /// Sends a request, and again with a newer login while the service turns it away. The last try has a login of its own.
     pub(super) async fn send_logged_in(
         &mut self,
         request: &Request,
@@ -139,38 +145,51 @@ impl RequestClient {
         input: &Invocation,
     ) -> Result<Answer, Failure> {
         let session = Arc::clone(&self.session);
-        let login = self.login().await?;
-        let is_stranger = input.role == Role::Stranger;
-        let values_over = |mut login: Values| {
-            session.edit_key(key, |own| match &own.before_racing_setup {
-                Some(before) if is_racing_setup(request, input) => login.extend(before),
-                _ => login.extend(own),
-            });
-            login
-        };
-        let values = if is_stranger { login.clone() } else { values_over(login.clone()) };
-        let filling = Filling { file: &session.file, request, key, n: input.n, values: &values, is_stranger };
-        let answer = self.send(&filling).await?;
-        if is_stranger || !self.asks_for_login(&answer) {
-            return Ok(answer);
-        }
-        let alone = session.logging_in.lock().await;
-        // Only the holder of the lock may store its login. Without it, a newer one may have come meanwhile.
-        let (login, alone) = match session.login(Some(self.node)).filter(|it| *it != login) {
-            Some(renewed) => {
+        let mut login = self.login().await?;
+        let mut answer = self.send_with(&login, request, key, input).await?;
+        while input.role != Role::Stranger && self.asks_for_login(&answer) {
+            let alone = session.logging_in.lock().await;
+            // Only the holder of the lock may store its login. Without it, a newer one may have come meanwhile.
+            let alone = if let Some(renewed) = session.login(Some(self.node)).filter(|it| *it != login) {
+                login = renewed;
                 drop(alone);
-                (renewed, None)
+                None
+            } else {
+                login = session.with_first_login(self.log_in(login).await?);
+                Some(alone)
+            };
+            // The service may have renewed the ended session's cookie in an answer on this key.
+            session.edit_key(key, |own| own.cookies.retain(|name, _| !login.cookies.contains_key(name)));
+            answer = self.send_with(&login, request, key, input).await?;
+            if alone.is_some() {
+                // If the refusal was about the request, the old session stays, because answers may depend on the session.
+                if !self.asks_for_login(&answer) {
+                    session.set_login(self.node, login);
+                }
+                break;
             }
-            None => (session.with_first_login(self.log_in(login).await?), Some(alone)),
-        };
-        // The service may have renewed the ended session's cookie in an answer on this key.
-        session.edit_key(key, |own| own.cookies.retain(|name, _| !login.cookies.contains_key(name)));
-        let answer = self.send(&Filling { values: &values_over(login.clone()), ..filling }).await?;
-        // If the refusal was about the request, the old session stays, because answers may depend on the session.
-        if alone.is_some() && !self.asks_for_login(&answer) {
-            session.set_login(self.node, login);
         }
         Ok(answer)
+    }
+
+    /// Sends a request with the values of its key, over those of this login.
+    async fn send_with(
+        &mut self,
+        login: &Values,
+        request: &Request,
+        key: &str,
+        input: &Invocation,
+    ) -> Result<Answer, Failure> {
+        let session = Arc::clone(&self.session);
+        let is_stranger = input.role == Role::Stranger;
+        let mut values = login.clone();
+        session.edit_key(key, |own| match &own.before_racing_setup {
+            _ if is_stranger => {}
+            Some(before) if is_racing_setup(request, input) => values.extend(before),
+            _ => values.extend(own),
+        });
+        self.send(&Filling { file: &session.file, request, key, n: input.n, values: &values, is_stranger })
+            .await
     }
 
     fn asks_for_login(&self, answer: &Answer) -> bool {

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use ordeal_core::{CommitFault, Interruption};
 
-use super::jobs::{Action, Batch, Job, leading, reads};
+use super::batch::{Action, Batch, Job, leading, reads};
 use super::session::Session;
 use super::timing::Aim;
 use super::tour;

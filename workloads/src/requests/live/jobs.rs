@@ -7,12 +7,13 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use ordeal_core::{
-    Ask, Event, EventKind, Generator, Interruption, Key, Next, Op, Plan, Race, Rng, Turn, URL_TARGET,
+    Ask, Event, EventKind, Generator, Key, Next, Op, Plan, Race, Rng, RunEvent, Turn, URL_TARGET,
 };
 use ordeal_os::mutex::lock;
 use serde_json::{Value, json};
 
-use super::session::{Filling, Session};
+use super::batch::{Action, Batch, BatchSource, Job, Races, leading, reads};
+use super::session::{Filling, Session, Shared};
 use super::timing::{self, Aim};
 use crate::requests::answer::Received;
 use crate::requests::exact;
@@ -21,101 +22,8 @@ use crate::requests::judge::evidence::Placement;
 use crate::requests::judge::rest;
 use crate::requests::trial::{Exchange, Invocation, Purpose, RequestStep, Role, Sequence, Trial, Trials};
 
-/// How long some keys rest between two writes. That is enough for most servers to restart.
-const REST: Duration = Duration::from_secs(5);
 /// A shorter wait would only make a control miss the load of its races.
 const NOTICEABLE_WAIT: Duration = Duration::from_millis(200);
-
-/// What a key does next. A number is the place of a node.
-#[derive(Clone, Copy)]
-pub(super) enum Action {
-    Send(usize, Role, RequestStep),
-    Race(usize, [RequestStep; 2], Aim),
-    Interrupt(usize, RequestStep, Interruption),
-    Wait(Duration),
-}
-
-/// The rest of what is done with one key.
-pub(super) struct Job {
-    key: String,
-    purpose: Purpose,
-    pub(super) actions: VecDeque<Action>,
-    /// The number of its requests in progress.
-    open: usize,
-    ready: Instant,
-}
-
-impl Job {
-    pub(super) fn new(key: String, purpose: Purpose, actions: impl IntoIterator<Item = Action>) -> Self {
-        Job { key, purpose, actions: actions.into_iter().collect(), open: 0, ready: Instant::now() }
-    }
-
-    /// Sends a sequence on a fresh key, one request after the other, and all to one node.
-    pub(super) fn in_order(session: &Session, purpose: Purpose, sequence: &Sequence, place: usize) -> Self {
-        let lead = leading(&sequence.lead, place);
-        let writes = sequence.writes.iter().map(|&step| Action::Send(place, Role::Write, step));
-        // A second read shows what changes with each one, such as a count of views.
-        let rounds = if sequence.writes.is_empty() { 2 } else { 1 };
-        let reads = (0..rounds).flat_map(|_| reads(session, place, Role::Early));
-        Job::new(session.fresh_key(), purpose, lead.chain(writes).chain(reads))
-    }
-
-    pub(super) fn after(mut self, pause: Duration) -> Self {
-        self.actions.push_front(Action::Wait(pause));
-        self
-    }
-
-    /// Waits before the first request of this kind.
-    pub(super) fn waiting(mut self, time: Duration, is_meant: impl Fn(Role, RequestStep) -> bool) -> Self {
-        let is_next = |it: &Action| matches!(*it, Action::Send(_, role, step) if is_meant(role, step));
-        if let Some(at) = self.actions.iter().position(is_next) {
-            self.actions.insert(at, Action::Wait(time));
-        }
-        self
-    }
-
-    fn with_pause(self, aim: Aim) -> Self {
-        let Aim::Repeat(Placement { pause, .. }) = aim else { return self };
-        self.waiting(pause, |_, step| step.follows_race())
-    }
-
-    /// Begins the waits that are due. Returns the place of its next request, if that can be sent now.
-    fn place_if_ready(&mut self, now: Instant) -> Option<usize> {
-        while self.open == 0 && self.ready <= now {
-            match *self.actions.front()? {
-                Action::Send(place, ..) | Action::Race(place, ..) | Action::Interrupt(place, ..) => {
-                    return Some(place);
-                }
-                Action::Wait(time) => self.ready = now + time,
-            }
-            self.actions.pop_front();
-        }
-        None
-    }
-}
-
-pub(super) fn leading(lead: &[RequestStep], place: usize) -> impl Iterator<Item = Action> {
-    lead.iter().flat_map(move |&step| {
-        let rest = step.follows_rest().then_some(Action::Wait(REST));
-        rest.into_iter().chain([Action::Send(place, Role::Lead, step)])
-    })
-}
-
-/// All reads of a key at one node.
-pub(super) fn reads(session: &Session, place: usize, role: Role) -> impl Iterator<Item = Action> {
-    session.reads().iter().map(move |&request| Action::Send(place, role, RequestStep { request, n: 0 }))
-}
-
-/// Keys that are worked on together.
-pub(super) enum Batch {
-    /// Only one request of all these is in progress at any time.
-    OneAtATime(Vec<Job>),
-    AtOnce(Vec<Job>),
-    /// Each of these begins on a fresh key, as soon as a client has nothing else to do.
-    Races(Races),
-    /// Each of these begins when the one before it is done.
-    LoneRaces(Races),
-}
 
 /// Which requests of a batch may be in progress together.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -125,34 +33,79 @@ enum Overlap {
     Any,
 }
 
-/// Races and controls.
-pub(super) type Races = Box<dyn Iterator<Item = (Purpose, Sequence, Aim)> + Send>;
+/// How the files share the clients.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Order {
+    /// A batch has the keys of one file.
+    InTurns,
+    /// The races of all files alternate.
+    Mixed,
+}
 
-/// Chooses each batch when the one before it is done.
-pub(super) trait BatchSource: Send {
+/// A file that takes part in a phase.
+pub(super) struct Member {
+    session: Arc<Session>,
+    trials: Arc<Mutex<Trials>>,
+    /// Whether the others go on if it fails.
+    is_draft: bool,
+    /// `None` when it has ended.
+    source: Option<Box<dyn BatchSource>>,
+    /// How long a key waits after the status 202.
+    deferral: Duration,
+}
+
+impl Member {
+    pub(super) fn new(
+        session: Arc<Session>,
+        trials: Arc<Mutex<Trials>>,
+        is_draft: bool,
+        source: Box<dyn BatchSource>,
+    ) -> Self {
+        Member { session, trials, is_draft, source: Some(source), deferral: Duration::ZERO }
+    }
+
     /// `Ok(None)` after the last one.
-    fn next(&mut self, trials: &Trials) -> Result<Option<Batch>, String>;
+    fn next_batch(&mut self) -> Result<Option<Batch>, String> {
+        let Some(mut source) = self.source.take() else { return Ok(None) };
+        let trials = lock(&self.trials);
+        self.deferral = Duration::from_millis(rest::wait_ms(&trials));
+        match source.next(&trials) {
+            Ok(Some(batch)) => {
+                self.source = Some(source);
+                Ok(Some(batch))
+            }
+            Err(why) if self.is_draft => {
+                self.session.tell(&format!("left out: {}", why.lines().next().unwrap_or_default()));
+                self.session.forgo_login();
+                Ok(None)
+            }
+            ended => ended,
+        }
+    }
 
-    /// Whether the rest of the current batch is given up too.
-    fn is_out_of_time(&self) -> bool {
-        false
+    fn has_lost_service(&self) -> bool {
+        let trials = lock(&self.trials);
+        // Until then, it may still be starting.
+        let has_answered =
+            || trials.of_purpose(Purpose::Replay).flat_map(Trial::exchanges).any(Exchange::is_decided);
+        trials.is_silent_for_long() && has_answered()
     }
 }
 
 pub(in crate::requests) struct Jobs {
-    session: Arc<Session>,
-    trials: Arc<Mutex<Trials>>,
-    /// `None` when it has ended.
-    source: Option<Box<dyn BatchSource>>,
-    jobs: VecDeque<Job>,
+    members: Vec<Member>,
+    order: Order,
+    shared: Arc<Shared>,
+    /// The member that has chosen the current batch.
+    current: usize,
+    /// Each with its member, as are the races.
+    jobs: VecDeque<(usize, Job)>,
     overlap: Overlap,
-    races: Option<Races>,
+    races: VecDeque<(usize, Races)>,
     /// The request that each client has in progress.
     open: HashMap<u64, Invocation>,
     /// The turn of the write that was given out last, if it is not an ordinary one.
     turn: Option<Turn>,
-    /// How long a key waits after the status 202.
-    deferral: Duration,
     places: usize,
     /// Those at which the load has clients.
     used_places: usize,
@@ -163,22 +116,17 @@ pub(in crate::requests) struct Jobs {
 }
 
 impl Jobs {
-    pub(super) fn new(
-        session: &Arc<Session>,
-        trials: &Arc<Mutex<Trials>>,
-        plan: &Plan,
-        source: Box<dyn BatchSource>,
-    ) -> Self {
+    pub(super) fn new(members: Vec<Member>, order: Order, shared: &Arc<Shared>, plan: &Plan) -> Self {
         Jobs {
-            session: Arc::clone(session),
-            trials: Arc::clone(trials),
-            source: Some(source),
+            members,
+            order,
+            shared: Arc::clone(shared),
+            current: 0,
             jobs: VecDeque::new(),
             overlap: Overlap::Any,
-            races: None,
+            races: VecDeque::new(),
             open: HashMap::new(),
             turn: None,
-            deferral: Duration::ZERO,
             places: plan.all_nodes().max(1),
             used_places: plan.all_nodes().min(plan.concurrency).max(1),
             is_running_service: plan.target == URL_TARGET,
@@ -188,43 +136,70 @@ impl Jobs {
     }
 
     fn begin_batch(&mut self) {
-        let batch = self.source.as_mut().map_or(Ok(None), |source| source.next(&lock(&self.trials)));
-        self.deferral = Duration::from_millis(rest::wait_ms(&lock(&self.trials)));
-        self.overlap = match batch {
-            Ok(Some(Batch::OneAtATime(_))) => Overlap::None,
-            Ok(Some(Batch::LoneRaces(_))) => Overlap::WithinRace,
-            _ => Overlap::Any,
-        };
-        match batch {
-            Ok(Some(Batch::OneAtATime(jobs) | Batch::AtOnce(jobs))) => self.jobs = jobs.into(),
-            Ok(Some(Batch::Races(races) | Batch::LoneRaces(races))) => self.races = Some(races),
-            Ok(None) => self.source = None,
-            Err(why) => {
-                self.source = None;
-                self.failure = Some(why);
+        let turn = |at: usize| Some((self.members[at].source.as_ref()?.turn(), at));
+        let mut turns = Vec::from_iter((0..self.members.len()).filter_map(turn));
+        if self.order == Order::InTurns {
+            turns = Vec::from_iter(turns.into_iter().min());
+        }
+        for (_, at) in turns {
+            match self.members[at].next_batch() {
+                Ok(Some(batch)) => self.add(at, batch),
+                Ok(None) => {}
+                Err(why) => self.failure = Some(why),
             }
         }
     }
 
-    fn has_lost_service(&self) -> bool {
-        let trials = lock(&self.trials);
-        // Until then, it may still be starting.
-        let has_answered =
-            || trials.of_purpose(Purpose::Replay).flat_map(Trial::exchanges).any(Exchange::is_decided);
-        self.is_running_service && trials.is_silent_for_long() && has_answered()
+    fn add(&mut self, member: usize, batch: Batch) {
+        self.current = member;
+        self.overlap = match batch {
+            Batch::OneAtATime(_) => Overlap::None,
+            Batch::LoneRaces(_) => Overlap::WithinRace,
+            Batch::AtOnce(_) | Batch::Races(_) => Overlap::Any,
+        };
+        match batch {
+            Batch::OneAtATime(jobs) | Batch::AtOnce(jobs) => {
+                self.jobs.extend(jobs.into_iter().map(|job| (member, job)))
+            }
+            Batch::Races(races) | Batch::LoneRaces(races) => self.races.push_back((member, races)),
+        }
+    }
+
+    /// Ends the current member if its time is up. The next one waits for the requests in progress.
+    fn give_up_if_late(&mut self) {
+        let source = self.members.get_mut(self.current).map(|it| &mut it.source);
+        if source.and_then(|it| it.take_if(|source| source.is_out_of_time())).is_some() {
+            self.races.clear();
+            self.jobs.retain(|(_, job)| job.open > 0);
+            self.jobs.iter_mut().for_each(|(_, job)| job.actions.clear());
+        }
+    }
+
+    fn goes_on(&self) -> bool {
+        let has_lost_service = self.is_running_service && self.members.iter().any(Member::has_lost_service);
+        self.failure.is_none() && !has_lost_service && self.members.iter().any(|it| it.source.is_some())
+    }
+
+    /// The members take turns.
+    fn next_race(&mut self) -> Option<(usize, (Purpose, Sequence, Aim))> {
+        loop {
+            let (member, mut races) = self.races.pop_front()?;
+            if let Some(race) = races.next() {
+                self.races.push_back((member, races));
+                return Some((member, race));
+            }
+        }
     }
 
     /// Begins the next race of the batch at this place. Returns false if there is none.
     fn begin_race(&mut self, place: usize) -> bool {
-        let Some((purpose, mut sequence, aim)) = self.races.as_mut().and_then(Iterator::next) else {
-            self.races = None;
-            return false;
-        };
+        let Some((member, (purpose, mut sequence, aim))) = self.next_race() else { return false };
+        let session = &self.members[member].session;
         let racing = sequence.racing();
         self.rng.shuffle(&mut sequence.writes[..racing]);
         if matches!(purpose, Purpose::Control | Purpose::Replay) {
             sequence.writes.dedup();
-            let mut job = Job::in_order(&self.session, purpose, &sequence, place);
+            let mut job = Job::in_order(session, purpose, &sequence, place);
             // A write that has waited for a lock may store another age or duration.
             if let Aim::Repeat(Placement { time, .. }) = aim
                 && let Some(at) =
@@ -233,7 +208,7 @@ impl Jobs {
             {
                 job.actions.insert(at + self.rng.below(2) as usize, Action::Wait(time));
             }
-            self.jobs.push_back(job.with_pause(aim));
+            self.jobs.push_back((member, job.with_pause(aim)));
             return true;
         }
         let Sequence { lead, writes } = sequence;
@@ -241,7 +216,7 @@ impl Jobs {
         let mut actions = Vec::from_iter(leading(&lead, place));
         if reader != place {
             // A cache of the other node can only be stale if it has the key.
-            actions.extend(reads(&self.session, reader, Role::Aside));
+            actions.extend(reads(session, reader, Role::Aside));
         }
         let mut alone = &writes[..];
         if let ([first, second, later @ ..], 2) = (alone, racing) {
@@ -252,14 +227,14 @@ impl Jobs {
             Aim::Interrupt(fault) => Action::Interrupt(place, step, fault),
             _ => Action::Send(place, Role::Write, step),
         }));
-        actions.extend(reads(&self.session, reader, Role::Early));
-        self.jobs.push_back(Job::new(self.session.fresh_key(), purpose, actions).with_pause(aim));
+        actions.extend(reads(session, reader, Role::Early));
+        self.jobs.push_back((member, Job::new(session.fresh_key(), purpose, actions).with_pause(aim)));
         true
     }
 
     /// The next request of the job at this position; `None` if it has to be left out.
     fn advance(&mut self, at: usize) -> Option<Op> {
-        let op = match self.jobs[at].actions.pop_front()? {
+        let op = match self.jobs[at].1.actions.pop_front()? {
             Action::Send(_, role, step) => self.op(at, role, step),
             Action::Race(_, steps, aim) => self.prepare_race(at, steps, aim),
             Action::Interrupt(_, step, fault) => self
@@ -267,7 +242,7 @@ impl Jobs {
                 .inspect(|op| self.turn = Some(Turn::Interrupted(op.clone(), fault))),
             Action::Wait(_) => None,
         };
-        if op.is_none() && self.jobs[at].actions.is_empty() {
+        if op.is_none() && self.jobs[at].1.actions.is_empty() {
             self.jobs.remove(at);
         }
         op
@@ -275,11 +250,12 @@ impl Jobs {
 
     /// Returns a write of the race, because only that is given to [`Generator::arrange`].
     fn prepare_race(&mut self, job: usize, mut steps: [RequestStep; 2], aim: Aim) -> Option<Op> {
-        let settle = Duration::from_millis(self.session.file.settle_ms);
-        let offset = timing::arrange(&mut steps, aim, settle, &lock(&self.trials), &mut self.rng);
+        let Member { session, trials, .. } = &self.members[self.jobs[job].0];
+        let settle = Duration::from_millis(session.file.settle_ms);
+        let offset = timing::arrange(&mut steps, aim, settle, &lock(trials), &mut self.rng);
         let [first, second] = steps.map(|step| self.op(job, Role::Write, step));
         let (first, second) = first.zip(second)?;
-        let is_read = self.session.file.requests[steps[0].request].kind == Kind::Read;
+        let is_read = session.file.requests[steps[0].request].kind == Kind::Read;
         let write = if is_read { second.clone() } else { first.clone() };
         let same_node =
             if let Aim::Repeat(Placement { same_node, .. }) = aim { same_node } else { self.rng.chance(0.5) };
@@ -288,11 +264,12 @@ impl Jobs {
     }
 
     /// `None` if the request needs a value that no answer on its key had.
-    fn op(&mut self, job: usize, role: Role, step: RequestStep) -> Option<Op> {
-        let Job { key, purpose, .. } = &self.jobs[job];
-        let file = &self.session.file;
+    fn op(&self, job: usize, role: Role, step: RequestStep) -> Option<Op> {
+        let (member, Job { key, purpose, .. }) = &self.jobs[job];
+        let session = &self.members[*member].session;
+        let file = &session.file;
         let request = &file.requests[step.request];
-        let values = self.session.values(self.session.login(None).unwrap_or_default(), key);
+        let values = session.values(session.login(None).unwrap_or_default(), key);
         let filling = Filling { file, request, key, n: step.n, values: &values, is_stranger: false };
         // The client logs in when it needs to.
         let is_of_key = |name: &str| file.named(name).is_some_and(|it| it.kind != Kind::Once);
@@ -315,7 +292,7 @@ impl Jobs {
     }
 
     fn job_of(&self, key: Option<&Key>) -> Option<usize> {
-        self.jobs.iter().position(|job| matches!(key, Some(Key::Text(key)) if *key == job.key))
+        self.jobs.iter().position(|(_, job)| matches!(key, Some(Key::Text(key)) if *key == job.key))
     }
 }
 
@@ -323,17 +300,18 @@ impl Generator for Jobs {
     fn next(&mut self, ask: Ask) -> Next {
         self.turn = None;
         let place = ask.thread % self.places;
-        while self.source.as_ref().is_some_and(|source| !source.is_out_of_time()) && !self.has_lost_service()
-        {
+        self.give_up_if_late();
+        while self.goes_on() {
             let now = Instant::now();
             if (self.overlap == Overlap::None && !self.open.is_empty())
-                || !lock(&self.session.pace).is_due(now)
+                || !lock(&self.shared.pace).is_due(now)
             {
                 return Next::Pending;
             }
-            if let Some(at) = self.jobs.iter_mut().position(|job| job.place_if_ready(now) == Some(place)) {
+            if let Some(at) = self.jobs.iter_mut().position(|(_, job)| job.place_if_ready(now) == Some(place))
+            {
                 let Some(op) = self.advance(at) else { continue };
-                lock(&self.session.pace).send(now);
+                lock(&self.shared.pace).send(now);
                 self.adopt(ask, &op);
                 return Next::Op(op);
             }
@@ -358,28 +336,36 @@ impl Generator for Jobs {
         if self.open.insert(ask.process, input).is_none()
             && let Some(at) = self.job_of(op.key.as_ref())
         {
-            self.jobs[at].open += 1;
+            self.jobs[at].1.open += 1;
         }
     }
 
     fn observe(&mut self, end: &Event) {
-        let Some(process) = end.process.client() else { return lock(&self.trials).add_schedule(end) };
+        let Some(process) = end.process.client() else {
+            if let Some(RunEvent::Steered(schedule)) = RunEvent::of(end) {
+                self.members.iter().for_each(|it| lock(&it.trials).add_schedule(&schedule));
+            }
+            return;
+        };
         let Some(input) = self.open.remove(&process) else { return };
-        let began =
-            end.key.as_ref().and_then(|key| lock(&self.session.times).remove(&(key.to_string(), input.n)));
+        let Some(member) = self.members.iter().find(|it| it.session.file.find(&end.f).is_some()) else {
+            return;
+        };
+        let Member { session, trials, deferral, .. } = member;
+        let began = end.key.as_ref().and_then(|key| lock(&session.times).remove(&(key.to_string(), input.n)));
         let time = began.map(|(began, time)| time.unwrap_or_else(|| began.elapsed())).unwrap_or_default();
-        let file = &self.session.file;
+        let file = &session.file;
         let answer = Received::of(end);
         let status = answer.status;
-        lock(&self.session.pace).observe(status);
+        lock(&self.shared.pace).observe(status);
         let began_ns = end.time.saturating_sub(time.as_nanos() as u64);
-        lock(&self.trials).add(file, &input, (end.index, began_ns), end, answer);
+        lock(trials).add(file, &input, (end.index, began_ns), end, answer);
         let Some(at) = self.job_of(end.key.as_ref()) else { return };
-        let job = &mut self.jobs[at];
+        let job = &mut self.jobs[at].1;
         job.open -= 1;
         if file.named(&end.f).is_some_and(|request| request.kind != Kind::Read) {
             let is_deferred = status == Some(202) && file.settle_ms == 0;
-            let wait = if is_deferred { self.deferral } else { Duration::from_millis(file.settle_ms) };
+            let wait = if is_deferred { *deferral } else { Duration::from_millis(file.settle_ms) };
             job.ready = job.ready.max(Instant::now() + wait);
         }
         // A write without an answer may still arrive, so its key rests until the healing.

@@ -7,10 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ordeal_os::mutex::lock;
-
+use super::batch::{Action, Batch, BatchSource, Job, reads};
 use super::commits;
-use super::jobs::{Action, Batch, BatchSource, Job, reads};
 use super::racing::{self, Racing};
 use super::replays::{Preparation, RETRY_PAUSE, Replays, SPARE_ATTEMPTS};
 use super::timing::Aim;
@@ -50,6 +48,8 @@ enum Stage {
     Tours,
     /// Sends what the analysis lacks.
     Evidence,
+    /// Sends each setup without a fault, which shows its commits.
+    Setups,
     /// Goes on to the faults at commits. They come last before the load, because they may leave a lock or a broken pool.
     Commits,
     Done,
@@ -62,7 +62,7 @@ impl Stage {
             Stage::Recovery => "waiting for the service",
             Stage::Repeats | Stage::Reads | Stage::Evidence | Stage::Done => "reading the keys",
             Stage::Tours => "replaying",
-            Stage::Commits => "faults at commits",
+            Stage::Setups | Stage::Commits => "faults at commits",
         }
     }
 }
@@ -72,7 +72,10 @@ pub(super) struct Judging {
     stage: Stage,
     racing: Racing,
     terms: Terms,
-    deadline: Instant,
+    /// `None` before its first turn.
+    deadline: Option<Instant>,
+    /// Whether each pair has had a few races, and their evidence.
+    has_had_first_turn: bool,
     has_probed: bool,
     is_before_load: bool,
     read_attempts: BTreeMap<String, usize>,
@@ -91,6 +94,7 @@ impl BatchSource for Judging {
         let file = Arc::clone(&self.replays.session.file);
         let spec = Specification::of(&file, trials);
         let terms = self.terms.clone();
+        self.deadline.get_or_insert_with(|| deadline(trials));
         self.show(self.stage.in_words().to_owned());
         let batch = match self.stage {
             Stage::Races => Some(self.race(&Analysis::of(&spec, trials, &terms), scenarios)),
@@ -105,6 +109,7 @@ impl BatchSource for Judging {
             }),
             Stage::Tours => {
                 self.stage = Stage::Evidence;
+                self.deadline = Some(deadline(trials));
                 Some(self.replays.batch(tours, &spec, Duration::ZERO))
             }
             Stage::Evidence => self.read(trials, &spec).or_else(|| {
@@ -114,28 +119,43 @@ impl BatchSource for Judging {
                 let batch = likeliest.iter().chain([&analysis]).find_map(|it| self.serve(it));
                 batch.or_else(|| self.race_again(&analysis, scenarios, known))
             }),
+            Stage::Setups => {
+                self.stage = Stage::Commits;
+                self.deadline = Some(Instant::now() + 2 * commits::TIME);
+                Some(commits::setups(&spec))
+            }
             Stage::Commits => {
                 self.stage = Stage::Done;
                 Some(commits::faults(&spec, trials))
             }
             Stage::Done => None,
         };
-        Ok(batch.or_else(|| self.interrupt(&spec, trials)))
+        Ok(batch.or_else(|| self.interrupt(trials)))
     }
 
     fn is_out_of_time(&self) -> bool {
-        Instant::now() >= self.deadline
+        self.deadline.is_some_and(|deadline| Instant::now() >= deadline)
+    }
+
+    fn turn(&self) -> u8 {
+        match self.stage {
+            Stage::Setups | Stage::Commits | Stage::Done => 2,
+            _ if self.is_before_load => self.has_had_first_turn.into(),
+            Stage::Recovery | Stage::Repeats | Stage::Reads => 0,
+            Stage::Races | Stage::Tours | Stage::Evidence => 1,
+        }
     }
 }
 
 impl Judging {
-    pub(super) fn new(replays: Replays, terms: Terms, trials: &Trials, spare_keys: usize) -> Self {
+    pub(super) fn new(replays: Replays, terms: Terms) -> Self {
         Judging {
             replays,
             stage: if terms.has_faults { Stage::Recovery } else { Stage::Repeats },
-            racing: Racing::new(spare_keys),
+            racing: Racing::new(terms.keys),
             terms,
-            deadline: deadline(trials),
+            deadline: None,
+            has_had_first_turn: false,
             has_probed: false,
             is_before_load: false,
             read_attempts: BTreeMap::new(),
@@ -154,16 +174,21 @@ impl Judging {
     fn race(&mut self, analysis: &Analysis<'_>, scenarios: &[Sequence]) -> Batch {
         let keys = analysis.trials.of_purpose(Purpose::Load).count();
         self.show(racing::progress(analysis));
-        if self.judged_keys.is_some_and(|judged| keys > 2 * judged) {
+        let ends_turn = self.racing.has_had_first_round() && !self.has_had_first_turn;
+        if self.judged_keys.is_some_and(|judged| keys > if ends_turn { judged } else { 2 * judged }) {
             self.judged_keys = Some(keys);
+        } else if ends_turn {
+            self.has_had_first_turn = true;
+            self.deadline = None;
+            return Batch::AtOnce(Vec::new());
         } else if let Some(batch) = self.racing.first(analysis, scenarios) {
-            self.deadline = Instant::now() + RACING_TIME;
+            self.deadline = Some(Instant::now() + RACING_TIME);
             return batch;
         } else {
             self.judged_keys = None;
         }
         self.stage = Stage::Evidence;
-        self.deadline = deadline(analysis.trials);
+        self.deadline = Some(deadline(analysis.trials));
         Batch::AtOnce(Vec::new())
     }
 
@@ -180,28 +205,35 @@ impl Judging {
             return Some(Batch::AtOnce(Vec::new()));
         }
         // Without faults, the load itself adds races.
-        if self.is_before_load && !self.terms.has_faults {
-            return None;
+        let batch = match (self.is_before_load, self.terms.has_faults) {
+            (true, false) => None,
+            (true, true) => self.racing.top_up(analysis, scenarios),
+            (false, _) => {
+                self.racing.top_up(analysis, scenarios).or_else(|| self.racing.known(analysis, known))
+            }
+        };
+        if batch.is_none() && self.is_before_load {
+            self.replays.session.tell(&racing::outcome(analysis));
         }
-        let known = if self.is_before_load { &[] } else { known };
-        self.racing.top_up(analysis, scenarios).or_else(|| self.racing.known(analysis, known))
+        batch
     }
 
     fn show(&self, activity: String) {
-        *lock(&self.replays.session.activity) = activity;
+        self.replays.session.show(activity);
     }
 
     /// When the evidence is complete, begins the faults at commits, or looks at what they have left.
-    fn interrupt(&mut self, spec: &Specification<'_>, trials: &Trials) -> Option<Batch> {
+    fn interrupt(&mut self, trials: &Trials) -> Option<Batch> {
         if !self.terms.interrupts_commits || matches!(self.stage, Stage::Recovery | Stage::Done) {
             return None;
         }
-        self.deadline = Instant::now() + 2 * commits::TIME;
+        self.deadline = None;
         if self.is_before_load {
-            self.stage = Stage::Commits;
-            Some(commits::setups(spec))
+            self.stage = Stage::Setups;
+            Some(Batch::AtOnce(Vec::new()))
         } else {
             self.stage = Stage::Done;
+            self.deadline = Some(Instant::now() + 2 * commits::TIME);
             Some(commits::aftermath(&self.replays.session, trials))
         }
     }

@@ -6,18 +6,18 @@ use std::time::{Duration, Instant};
 
 use ordeal_core::text::count;
 use ordeal_core::{ErrorKind, Rng};
-use ordeal_os::mutex::lock;
 
-use super::jobs::{Action, Batch, BatchSource, Job, reads};
+use super::batch::{Action, Batch, BatchSource, Job, reads};
 use super::proof::{self, Proof};
 use super::replays::{Preparation, RETRY_PAUSE, Replays, SPARE_ATTEMPTS};
 use super::session::lacking;
 use super::tour;
 use crate::requests::file::{Kind, Request};
+use crate::requests::judge::doubt::Unsteady;
 use crate::requests::judge::spec::Specification;
 use crate::requests::judge::{limits, rest, words};
 use crate::requests::terms::Terms;
-use crate::requests::trial::{Purpose, Role, Sequence, Trial, Trials};
+use crate::requests::trial::{Purpose, RequestStep, Role, Sequence, Trial, Trials};
 
 pub(super) struct Learning {
     replays: Replays,
@@ -129,8 +129,8 @@ impl Learning {
 
 impl BatchSource for Learning {
     fn next(&mut self, trials: &Trials) -> Result<Option<Batch>, String> {
-        *lock(&self.replays.session.activity) =
-            format!("learning what each write does, on {} so far", count(trials.all.len(), "key"));
+        let keys = count(trials.all.len(), "key");
+        self.replays.session.show(format!("learning what each write does, on {keys} so far"));
         if self.replays.session.reads.get().is_none()
             && let Some(batch) = self.prove(trials)?
         {
@@ -189,6 +189,9 @@ impl BatchSource for Learning {
                 file.host_hint()
             ));
         };
+        if let Some(unsteady) = Unsteady::find(&spec).filter(|_| self.terms.is_draft) {
+            return Err(unsteady.describe(&file));
+        }
         let reads = self.replays.session.reads();
         setups.retain(|it| spec.is_race_of_setups(it));
         let is_known = |it: &Sequence| self.terms.is_known(it);
@@ -201,6 +204,12 @@ impl BatchSource for Learning {
         let mut scenarios =
             tour::scenarios(&spec, &prefixes, reads, &self.terms.known, others, &mut self.rng);
         scenarios.retain(|it| self.terms.needed(it.pair()).is_some() && !(it.is_repeat() && is_known(it)));
+        if self.terms.is_draft {
+            let is_invisible = |it: &RequestStep| {
+                file.requests[it.request].kind == Kind::Write && !spec.is_visible(it.request)
+            };
+            scenarios.retain(|it| !it.writes.iter().any(is_invisible));
+        }
         self.replays.preparation.get_or_init(|| Preparation { scenarios, known, tours, probe });
         Ok(None)
     }

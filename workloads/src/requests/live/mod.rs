@@ -1,5 +1,6 @@
 //! The part that talks to the service: what is sent when, and with which values.
 
+mod batch;
 pub(super) mod client;
 mod commits;
 pub(super) mod jobs;

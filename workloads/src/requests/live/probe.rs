@@ -15,7 +15,9 @@ use super::client::RequestClient;
 use super::session::Session;
 use crate::http::service::Service;
 use crate::http::{Failure, HttpClient};
-use crate::requests::file::template::Reference;
+use crate::requests::exact;
+use crate::requests::file::login::Login;
+use crate::requests::file::template::{Part, Reference};
 use crate::requests::file::{Request, RequestFile};
 use crate::requests::trial::Invocation;
 
@@ -36,11 +38,29 @@ impl Endpoint {
         Ok(Endpoint { address, service: Arc::new(service), runtime })
     }
 
-    /// The body at a path, without a login.
+    /// The body at a path. Only if the service asks for a login, that is sent.
     ///
     /// # Errors
     /// Any answer but 200.
-    pub fn get(&self, path: &str) -> Result<Bytes, OpError> {
+    pub fn get(&self, path: &str, login: &Login) -> Result<Bytes, OpError> {
+        match self.get_without_login(path) {
+            Err(error) if error.kind.status().is_some_and(|it| matches!(it.0, 401 | 403)) => {
+                let url = vec![Part::Text(path.to_owned())];
+                let request = Request { url, ..login.blank().clone() };
+                let response =
+                    Probe::log_in(self, login.file.clone())?.send(&request, "", 0, BTreeMap::new())?;
+                let text = exact::unquoted(&response.body);
+                if response.status == 200 {
+                    Ok(text.into())
+                } else {
+                    Err(OpError::new(error.kind, response.quote))
+                }
+            }
+            other => other,
+        }
+    }
+
+    fn get_without_login(&self, path: &str) -> Result<Bytes, OpError> {
         let request = hyper::Request::get(path).body(Bytes::new());
         let request = request.map_err(|error| OpError::new(ErrorKind::NotSent, error))?;
         let mut client = HttpClient::new(self.address).like_an_editor();
@@ -82,8 +102,8 @@ pub(in crate::requests) struct Probe<'e> {
 impl<'e> Probe<'e> {
     /// Sends the `@once` requests of the file.
     pub(in crate::requests) fn log_in(endpoint: &'e Endpoint, file: RequestFile) -> Result<Self, OpError> {
-        let session = Arc::new(Session::new(Arc::new(file)));
-        let mut client = RequestClient::new(Arc::clone(&session), endpoint.address);
+        let session = Arc::new(Session::alone(Arc::new(file)));
+        let mut client = RequestClient::new(vec![Arc::clone(&session)], endpoint.address);
         endpoint.wait(client.login())?;
         Ok(Probe { endpoint, session, client })
     }

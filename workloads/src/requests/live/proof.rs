@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use hyper::header::COOKIE;
 
-use super::jobs::{Action, Job};
+use super::batch::{Action, Job};
 use super::session::{Filling, Session};
 use super::tour;
 use crate::requests::answer::ANY_KEY;

@@ -4,7 +4,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::jobs::Batch;
+use ordeal_core::text::count;
+
+use super::batch::Batch;
 use super::replays::{SPARE_ATTEMPTS, with_controls};
 use super::steering::Steering;
 use super::timing::Aim;
@@ -39,6 +41,10 @@ impl Racing {
             spare_keys: keys,
             top_ups: TOP_UPS_MAX,
         }
+    }
+
+    pub(super) fn has_had_first_round(&self) -> bool {
+        self.rounds > 0
     }
 
     /// The next races before the load; `None` once each pair has had its turn.
@@ -125,6 +131,13 @@ pub(super) fn progress(analysis: &Analysis<'_>) -> String {
     let races: usize = open.iter().map(|(.., lacking)| lacking).sum();
     let left = Duration::from_nanos(now_ns / keys.len().max(1) as u64 * races as u64);
     format!("racing; {} of {all} pairs are done, about {} s left", all - open.len(), left.as_secs() + 1)
+}
+
+/// How the races so far have fared.
+pub(super) fn outcome(analysis: &Analysis<'_>) -> String {
+    let raced = pairs::races(analysis).into_values().filter(|races| *races > 0).count();
+    let result = if analysis.has_failed() { "it has a violation" } else { "no violation so far" };
+    format!("{} raced; {result}", count(raced, "pair"))
 }
 
 fn may_pass(analysis: &Analysis<'_>) -> bool {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use super::jobs::{Batch, Job, Races};
+use super::batch::{Batch, Job, Races};
 use super::session::Session;
 use super::timing::Aim;
 use crate::requests::judge::spec::Specification;

@@ -4,75 +4,119 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
-use ordeal_core::{Plan, Rng, URL_TARGET};
+use ordeal_core::{Key, Op, Plan, Rng, URL_TARGET};
 use ordeal_os::mutex::lock;
+use serde_json::json;
 
-use super::jobs::{Batch, BatchSource, Jobs};
+use super::batch::{Batch, BatchSource};
+use super::jobs::{Jobs, Member, Order};
 use super::judging::Judging;
 use super::learning::Learning;
 use super::replays::{Preparation, Replays, with_controls};
-use super::session::Session;
+use super::session::{Session, Shared};
 use super::timing::Aim;
 use crate::requests::file::{Kind, RequestFile};
 use crate::requests::judge::analysis::Analysis;
 use crate::requests::judge::spec::Specification;
 use crate::requests::terms::Terms;
-use crate::requests::trial::{Purpose, RequestStep, Sequence, Trials};
+use crate::requests::trial::{Purpose, Sequence, Trials};
 
 /// What the phases of a run hand on to each other.
 pub(in crate::requests) struct Run {
+    pub(in crate::requests) objects: Vec<Object>,
+    pub(in crate::requests) shared: Arc<Shared>,
+}
+
+/// What they hand on about one file.
+pub(in crate::requests) struct Object {
     pub(in crate::requests) session: Arc<Session>,
     pub(in crate::requests) trials: Arc<Mutex<Trials>>,
     preparation: Arc<OnceLock<Preparation>>,
 }
 
+/// The positions of the files that take part, each with its terms.
+type Chosen = Vec<(usize, Terms)>;
+
 impl Run {
-    pub(in crate::requests) fn new(session: Session) -> Self {
-        Run { session: Arc::new(session), trials: Arc::default(), preparation: Arc::default() }
+    pub(in crate::requests) fn new(files: &[Arc<RequestFile>]) -> Self {
+        let shared = Arc::<Shared>::default();
+        let object = |(number, file): (usize, &Arc<RequestFile>)| {
+            let place = (files.len() > 1).then(|| format!("{number} of {}", files.len()));
+            let session = Arc::new(Session::new(Arc::clone(file), Arc::clone(&shared), place));
+            Object { session, trials: Arc::default(), preparation: Arc::default() }
+        };
+        Run { objects: (1..).zip(files).map(object).collect(), shared }
     }
 
     /// The requests before the load.
-    pub(in crate::requests) fn learning(&self, plan: &Plan, terms: Terms) -> Jobs {
-        self.jobs(plan, Learning::new(self.replays(plan), terms, Rng::fork(plan.seed, "scenarios")))
-    }
-
-    pub(in crate::requests) fn load(&self, plan: &Plan, terms: Terms) -> Jobs {
-        let preparation = Arc::clone(&self.preparation);
-        self.jobs(
-            plan,
-            Load { preparation, file: Arc::clone(&self.session.file), keys: keys_max(plan), terms },
-        )
-    }
-
-    /// Races each pair and judges it before the load. So a violation is known early, and no race depends on the faults.
-    pub(in crate::requests) fn first_races(&self, plan: &Plan, terms: Terms) -> Jobs {
-        self.jobs(plan, self.judge(plan, terms).without_load())
-    }
-
-    pub(in crate::requests) fn judging(&self, plan: &Plan, terms: Terms) -> Jobs {
-        self.jobs(plan, self.judge(plan, terms))
-    }
-
-    fn judge(&self, plan: &Plan, terms: Terms) -> Judging {
-        Judging::new(self.replays(plan), terms, &lock(&self.trials), keys_max(plan))
-    }
-
-    /// A write that a fresh key accepts, unless a service that Ordeal did not start is gone.
-    pub(in crate::requests) fn first_write(&self, plan: &Plan) -> Option<RequestStep> {
-        if plan.target == URL_TARGET && lock(&self.trials).silence().is_some() {
-            return None;
+    pub(in crate::requests) fn learning(&self, plan: &Plan, chosen: Chosen) -> Jobs {
+        for (at, object) in self.objects.iter().enumerate() {
+            if chosen.iter().all(|(other, _)| *other != at) {
+                object.session.forgo_login();
+            }
         }
-        let Sequence { lead, writes } = &self.preparation.get()?.probe;
-        let file = &self.session.file;
-        let is_of_login = |source: usize| file.requests[source].kind == Kind::Once;
-        lead.iter().chain(writes).next().copied().filter(|it| {
-            file.requests[it.request].kind != Kind::Read
-                && file.sources(it.request).into_iter().all(is_of_login)
+        self.jobs(plan, chosen, Order::InTurns, |object, terms| {
+            Learning::new(object.replays(plan), terms, Rng::fork(plan.seed, "scenarios"))
         })
     }
 
-    fn jobs(&self, plan: &Plan, source: impl BatchSource + 'static) -> Jobs {
-        Jobs::new(&self.session, &self.trials, plan, Box::new(source))
+    /// The keys of all files are mixed, so that each fault meets many of them.
+    pub(in crate::requests) fn load(&self, plan: &Plan, chosen: Chosen) -> Jobs {
+        self.jobs(plan, chosen, Order::Mixed, |object, terms| Load {
+            preparation: Arc::clone(&object.preparation),
+            file: Arc::clone(&object.session.file),
+            keys: terms.keys,
+            terms,
+        })
+    }
+
+    /// Races each pair and judges it before the load. So a violation is known early, and no race depends on the faults.
+    pub(in crate::requests) fn first_races(&self, plan: &Plan, chosen: Chosen) -> Jobs {
+        self.jobs(plan, chosen, Order::InTurns, |object, terms| {
+            Judging::new(object.replays(plan), terms).without_load()
+        })
+    }
+
+    pub(in crate::requests) fn judging(&self, plan: &Plan, chosen: Chosen) -> Jobs {
+        self.jobs(plan, chosen, Order::InTurns, |object, terms| Judging::new(object.replays(plan), terms))
+    }
+
+    /// A write that a fresh key accepts, unless a service that Ordeal did not start is gone.
+    pub(in crate::requests) fn first_write(&self, plan: &Plan) -> Option<Op> {
+        if plan.target == URL_TARGET && self.objects.iter().any(|it| lock(&it.trials).silence().is_some()) {
+            return None;
+        }
+        self.objects.iter().find_map(Object::first_write)
+    }
+
+    fn jobs<S: BatchSource + 'static>(
+        &self,
+        plan: &Plan,
+        chosen: Chosen,
+        order: Order,
+        source: impl Fn(&Object, Terms) -> S,
+    ) -> Jobs {
+        let member = |(at, terms): (usize, Terms)| {
+            let object = &self.objects[at];
+            let is_draft = terms.is_draft;
+            let source = Box::new(source(object, terms));
+            Member::new(Arc::clone(&object.session), Arc::clone(&object.trials), is_draft, source)
+        };
+        Jobs::new(chosen.into_iter().map(member).collect(), order, &self.shared, plan)
+    }
+}
+
+impl Object {
+    fn first_write(&self) -> Option<Op> {
+        let Sequence { lead, writes } = &self.preparation.get()?.probe;
+        let file = &self.session.file;
+        let is_of_login = |source: usize| file.requests[source].kind == Kind::Once;
+        let step = lead.iter().chain(writes).next().filter(|it| {
+            file.requests[it.request].kind != Kind::Read
+                && file.sources(it.request).into_iter().all(is_of_login)
+        })?;
+        let key = Some(Key::Text(self.session.fresh_key()));
+        Some(Op { f: file.requests[step.request].name.clone().into(), key, value: json!({ "n": step.n }) })
     }
 
     fn replays(&self, plan: &Plan) -> Replays {
@@ -87,11 +131,6 @@ impl Run {
             patient_until: Instant::now() + patience,
         }
     }
-}
-
-/// A service that Ordeal did not start keeps the records.
-fn keys_max(plan: &Plan) -> usize {
-    if plan.target == URL_TARGET { plan.keys as usize } else { usize::MAX }
 }
 
 struct Load {

@@ -25,7 +25,17 @@ const ORIGIN: &str = "http://localhost/";
 /// that the history lacks.
 type Sent = (Instant, Option<Duration>);
 
-/// What all clients of a run share.
+/// What the sessions of all files share.
+#[derive(Default)]
+pub(in crate::requests) struct Shared {
+    pub(super) pace: Mutex<Pace>,
+    /// What the current batch is for, for the progress.
+    pub(in crate::requests) activity: Mutex<String>,
+    /// What the user has not been told yet.
+    pub(in crate::requests) news: Mutex<Vec<String>>,
+}
+
+/// What all clients of a run share about one file.
 pub(in crate::requests) struct Session {
     pub(in crate::requests) file: Arc<RequestFile>,
     /// The `{{key}}` of the requests that are sent once.
@@ -34,9 +44,9 @@ pub(in crate::requests) struct Session {
     pub(super) reads: OnceLock<Vec<usize>>,
     /// When each request in progress was sent, by its key and its `{{n}}`. A generator only learns of ends.
     pub(super) times: Mutex<HashMap<(String, u32), Sent>>,
-    pub(super) pace: Mutex<Pace>,
-    /// What the current batch is for, for the progress.
-    pub(in crate::requests) activity: Mutex<String>,
+    shared: Arc<Shared>,
+    /// Its place among several files, in words.
+    place: Option<String>,
     /// How long the first login has taken.
     pub(super) login_time: OnceLock<Duration>,
     keys: Mutex<Rng>,
@@ -57,7 +67,11 @@ struct State {
 }
 
 impl Session {
-    pub(in crate::requests) fn new(file: Arc<RequestFile>) -> Self {
+    pub(super) fn alone(file: Arc<RequestFile>) -> Self {
+        Session::new(file, Arc::default(), None)
+    }
+
+    pub(super) fn new(file: Arc<RequestFile>, shared: Arc<Shared>, place: Option<String>) -> Self {
         // Not the run's seed: a service may still have the keys of an earlier run.
         let mut keys = Rng::new(RandomState::new().hash_one(0));
         let own_key = draw_key(&mut keys);
@@ -65,8 +79,8 @@ impl Session {
             file,
             own_key,
             times: Mutex::default(),
-            pace: Mutex::default(),
-            activity: Mutex::default(),
+            shared,
+            place,
             login_time: OnceLock::new(),
             keys: Mutex::new(keys),
             reads: OnceLock::new(),
@@ -76,7 +90,25 @@ impl Session {
         }
     }
 
-    pub(in crate::requests) fn fresh_key(&self) -> String {
+    /// Says in the progress what the current batch is for.
+    pub(super) fn show(&self, activity: String) {
+        let with_place = |place| format!("{} ({place}): {activity}", self.file.name);
+        *lock(&self.shared.activity) = self.place.as_ref().map(with_place).unwrap_or(activity);
+    }
+
+    /// Tells the user how one of several files has fared.
+    pub(super) fn tell(&self, news: &str) {
+        if let Some(place) = &self.place {
+            lock(&self.shared.news).push(format!("{} ({place}): {news}", self.file.name));
+        }
+    }
+
+    /// Lets the logs go on, because no login of this file will come.
+    pub(super) fn forgo_login(&self) {
+        lock(&self.state).until_login = None;
+    }
+
+    pub(super) fn fresh_key(&self) -> String {
         draw_key(&mut lock(&self.keys))
     }
 

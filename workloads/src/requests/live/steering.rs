@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ordeal_core::HoldRank;
 
-use super::jobs::Batch;
+use super::batch::Batch;
 use super::timing::Aim;
 use crate::requests::file::Kind;
 use crate::requests::judge::evidence::Placement;
@@ -17,6 +17,7 @@ use crate::requests::terms::Terms;
 use crate::requests::trial::{Hold, Purpose, RequestStep, Sequence, Trial, Trials};
 
 /// No likely schedule begins when the races have taken the first of these times, and no other one after the second.
+/// All files share the second.
 const LIKELY_TIME: Duration = Duration::from_secs(120);
 const OTHERS_TIME: Duration = Duration::from_secs(15);
 /// The time is looked at after so many races.
@@ -68,7 +69,9 @@ impl Steering {
         let rank = open.iter().map(|(rank, ..)| *rank).min()?;
         let steered = trials.of_purpose(purpose).filter(|it| it.schedule.is_some());
         let spent: Duration = steered.filter_map(|it| Some(it.age_max(it.exchanges().last()?))).sum();
-        if self.keys == 0 || spent >= if rank == HoldRank::Other { OTHERS_TIME } else { LIKELY_TIME } {
+        if self.keys == 0
+            || spent >= if rank == HoldRank::Other { OTHERS_TIME / terms.objects } else { LIKELY_TIME }
+        {
             return None;
         }
         let of_rank = open.into_iter().filter(|(own, ..)| *own == rank).map(|(.., schedule)| schedule);

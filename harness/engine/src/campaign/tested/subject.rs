@@ -94,7 +94,7 @@ impl Subject {
             let manifest =
                 Selection::of(plan).read(shipped.as_ref().map_or(Path::new(&plan.target), Scratch::path))?;
             inputs = Inputs::of(&manifest, &plan.options);
-            inputs.files.extend(plan.settings.requests.clone().map(Into::into));
+            inputs.files.extend(plan.settings.requests.iter().flatten().map(Into::into));
             let name = manifest.imported().map_or("the manifest", |_| "the Compose file or its variables");
             own.insert(name.to_owned(), of_text(&inputs.text));
         }
