@@ -3,6 +3,7 @@
 mod controls;
 mod drafts;
 mod notes;
+mod objects;
 mod secrets;
 mod slow;
 mod steered;

@@ -238,10 +238,13 @@ impl<'t> Analysis<'t> {
             let is_aged = |it: &Sample<'_>| {
                 it.trial.late.iter().any(|read| read.is_decided() && it.trial.age_ns(read) >= suspect.age_ns)
             };
+            let stall = suspect.case.early_age();
+            let is_as_slow = |it: &Sample<'_>| it.trial.early.iter().any(|read| it.trial.age_max(read) >= stall);
             let span_ns = samples.last()?.trial.began_ns.saturating_sub(samples.first()?.trial.began_ns);
             let need = match samples.len() {
                 ..2 => Need::Second,
                 _ if !samples.iter().any(is_aged) => Need::Aged(Duration::from_nanos(suspect.age_ns)),
+                _ if stall.as_secs() > 0 && !samples.iter().any(is_as_slow) => Need::More(2, stall),
                 count if count < REPLAYS_MIN || span_ns < SECOND_NS => {
                     Need::More(REPLAYS_MIN.saturating_sub(count).max(1), Duration::ZERO)
                 }

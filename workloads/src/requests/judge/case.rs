@@ -1,6 +1,7 @@
 //! Compares one key with the replays of the orders of its writes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use serde_json::Value;
 
@@ -169,6 +170,12 @@ impl<'t> Case<'t> {
 
     pub(super) fn reads(&self) -> impl Iterator<Item = &Read<'t>> {
         self.early.iter().chain(&self.late)
+    }
+
+    /// How old the key may have been in the reads that are compared like those directly after a write.
+    pub(super) fn early_age(&self) -> Duration {
+        let early = self.early.iter().filter(|it| it.moment == Moment::Early);
+        early.map(|it| self.trial.age_max(it.exchange)).max().unwrap_or_default()
     }
 
     /// Its requests but those that follow the race.

@@ -187,7 +187,17 @@ fn a_field_that_depends_on_the_age_of_a_slow_control_is_no_disturbance() {
     counter.serve(&Terms::default());
     let spec = Specification::of(&counter.file, &counter.trials);
     assert!(spec.disturbance.is_none());
-    assert_eq!(words::not_compared(&spec).unwrap(), "not compared: in `get`, $.id, $.old");
+    assert_eq!(words::not_compared(&spec), ["in `get`, $.id, $.old"]);
+}
+
+#[test]
+fn a_field_that_depends_on_the_age_of_a_slow_race_is_learnt_from_a_replay_as_slow() {
+    let mut counter = Counter { stall: Duration::from_secs(2), ..Counter::new(0) };
+    counter.send(Purpose::Load, &adds(&[10, 20]));
+    let terms = Terms::default();
+    assert!((0..100).any(|_| !counter.serve(&terms)));
+    let spec = Specification::of(&counter.file, &counter.trials);
+    assert!(Analysis::of(&spec, &counter.trials, &terms).conclude(&[]).unconfirmed.is_empty());
 }
 
 #[test]

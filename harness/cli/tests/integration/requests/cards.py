@@ -129,6 +129,11 @@ class Handler(BaseHTTPRequestHandler):
             return 401, {}
         if "short-sessions" in TRAITS and random.random() < 0.01:
             SESSIONS.discard(self.headers["Cookie"])
+        if self.path.startswith("/vouchers"):
+            # They are gone once somebody logs in again.
+            if len(SESSIONS) > 1:
+                return 404, {}
+            self.path = self.path.replace("/vouchers", "/cards")
         if self.path == "/cards" and "warms-up" in TRAITS and next(WARMING, None):
             return 503, {}
         if self.path == "/cards":

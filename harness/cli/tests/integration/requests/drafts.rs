@@ -61,6 +61,7 @@ impl Shop {
             "/moved" => (307, Value::Null),
             "/login" => (200, json!({ "token": "s3ss10n-t0ken" })),
             _ if !head.contains(&"x-token: s3ss10n-t0ken".to_owned()) => (401, Value::Null),
+            "/private" => (200, DOCUMENT.into()),
             _ => self.answer(method, path, &body),
         };
         let text = answer.as_str().map_or(answer.to_string(), str::to_owned);
@@ -85,22 +86,20 @@ fn drafts_work_and_leave_the_records_of_the_service_unchanged() {
     let (url, shop) = start();
     let before = shop.lock().unwrap().records.clone();
     let folder = Folder::with(&[("login.http", LOGIN)]);
-    let printed =
-        folder.call(&format!("target check --requests {url}/openapi --requests login.http --url {url}"));
-    let printed = printed.exits(0).begins("3 of 12 writes drafted").logs("may send mail");
+    let flags = format!("--requests login.http --url {url}");
+    let printed = folder.call(&format!("target check --requests {url}/private {flags}"));
+    let printed = printed.exits(0).begins("3 of 13 writes drafted").logs("may send mail");
     assert!(!printed.stdout.contains('\u{1b}'), "{printed}");
-    let file = printed.stdout.rsplit(' ').nth(2).unwrap();
-    let draft = folder.read(file);
-    assert!(
-        draft.starts_with(LOGIN) && draft.contains("# This write is left out: HTTP 404 no ### evil"),
-        "{draft}"
-    );
-    folder.call(&format!("target check --requests {file} --url {url}")).exits(0).prints("post-bump");
+    let drafts = printed.stdout.rsplit(' ').nth(4).unwrap();
+    let draft = folder.read(&format!("{drafts}/items.http"));
+    assert!(draft.contains("# This write is left out: HTTP 404 no ### evil"), "{draft}");
+    folder.call(&format!("target check --requests {drafts} {flags}")).exits(0).prints("items/post-bump");
+    folder.call(&format!("run --requests {url}/openapi {flags} --keys 20")).prints("of 13 writes raced");
 
     let shop = shop.lock().unwrap();
     assert!(before.iter().all(|(path, record)| shop.records.get(path) == Some(record)));
     for foreign in
-        ["/1 ", "/1/", "DELETE /v1/items ", "shel", "except", "old", "callback", "webhooks", "move"]
+        ["/1 ", "/1/", "DELETE /v1/items ", "shel", "except", "old", "callback", "webhooks", "move", "merge"]
     {
         assert!(shop.writes.iter().all(|it| !it.contains(foreign)), "{foreign}: {:#?}", shop.writes);
     }
@@ -114,11 +113,11 @@ fn a_dry_run_and_the_errors_send_no_write() {
     let call = |command: &str| folder.call(&format!("{command} --url {url}"));
     call("run --dry-run --requests shop.yaml")
         .exits(0)
-        .begins("7 of 12 writes would be tried")
+        .begins("8 of 13 writes would be tried")
         .prints("records that existed before:\n  DELETE /v1/items\n")
         .prints("another document:\n  POST /v1/items/{item}/move\n");
     call("run --dry-run --requests old.json").exits(0).begins("1 of 2 writes").prints("PUT /v2/a/{b}");
-    call("run --requests shop.yaml").exits(2).logs("ordeal target check --requests shop.yaml");
+    call("run --requests shop.yaml --out old.json").exits(2).logs("it exists");
     call("target check --requests other.json").exits(2).logs("not an OpenAPI document");
     call(&format!("target check --requests {url}/moved")).exits(2).logs("307");
     call("target check --requests http://example.invalid/a.json").exits(2).logs("no other host");

@@ -18,6 +18,8 @@ paths:
   /items/bump: { post: { requestBody: { $ref: "#/bodies/name" } } }
   /items/delete_all_except: { post: { requestBody: { $ref: "#/bodies/name" } } }
   /items/{item}/fail: { post: {} }
+  /items/{item}/merge:
+    post: { requestBody: { content: { application/json: { schema: { required: [into], properties: { into: { type: integer } } } } } } }
   /items/{item}/move: { post: { requestBody: { $ref: "https://example.invalid/move.yaml" } } }
   /items/{item}/webhooks: { post: {} }
   /shelves/{shelf}: { get: {}, delete: {} }
