@@ -32,7 +32,7 @@ pub(crate) use self::judge::RULES;
 use self::judge::checker::RequestChecker;
 use self::judge::spec::Specification;
 use self::live::client::RequestClient;
-use self::live::rounds::Run;
+use self::live::rounds::{Object, Run};
 use self::terms::Terms;
 pub use self::terms::is_race;
 use self::trial::Invocation;
@@ -92,10 +92,14 @@ impl Requests {
 
     /// What the requests so far have shown, in lines: their answers, what each write changed, and what is not compared.
     pub fn tour(&self) -> Vec<String> {
-        let tours = self.run.objects.iter().map(|object| {
-            judge::words::tour(&Specification::of(&object.session.file, &lock(&object.trials)))
-        });
-        Vec::from_iter(tours).join(&String::new())
+        let tour = |Object { session, trials, .. }: &Object| {
+            let mut lines = judge::words::tour(&Specification::of(&session.file, &lock(trials)));
+            if self.api.files.len() > 1 {
+                lines.insert(0, format!("{}:", session.file.name));
+            }
+            lines
+        };
+        Vec::from_iter(self.run.objects.iter().map(tour)).join(&String::new())
     }
 
     /// [`Workload::try_programs`] has reported any mistake in them.

@@ -30,8 +30,8 @@ use crate::terminal::{eprint, warn};
 
 /// The least time between two lines about the drafting.
 const LINE_INTERVAL: Duration = Duration::from_secs(5);
-const NO_DRAFT: &str =
-    "No file was drafted. If the service needs a login, give a file with it as a second --requests.";
+const NO_DRAFT: &str = "No file was drafted. If the service needs a login, give a file with it as a second --requests. \
+    If its paths lie below a prefix, the document must have that in `servers`.";
 
 pub(super) struct Document {
     path: PathBuf,
@@ -73,7 +73,10 @@ impl Document {
             Ok(Exit::Valid)
         };
         match Source::of(&self.path, None)? {
-            Source::File(document) => list(&document),
+            Source::File(mut document) => {
+                draft::fill_in_parents(&mut document, &self.login);
+                list(&document)
+            }
             Source::Service(_) => self.with_service(request, move |served| list(&served.document)),
         }
     }
@@ -155,7 +158,8 @@ impl Document {
             let (address, service) = reach(cluster, of_target, url.as_deref())?;
             let exit = tokio::task::spawn_blocking(move || {
                 let endpoint = Endpoint::new(address, service)?;
-                let document = source.read(&path, &endpoint, &login)?;
+                let mut document = source.read(&path, &endpoint, &login)?;
+                draft::fill_in_parents(&mut document, &login);
                 work(Served { endpoint, document, login, url })
             });
             let exit = exit.await??;

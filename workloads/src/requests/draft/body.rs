@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::node::Node;
 use super::outcome::Skip;
-use super::words::{is_address, is_id, is_name, is_quantity, is_reference, words};
+use super::words::{is_address, is_base64, is_id, is_name, is_quantity, is_reference, words};
 use crate::requests::file::template::{Part, Template, pattern};
 
 const DEPTH_MAX: usize = 5;
@@ -152,6 +152,7 @@ impl Filler<'_> {
             ("date", _) => vec![text("2031-01-02")],
             ("date-time", _) => vec![text("2031-01-02T03:04:05Z")],
             ("uuid" | "uuid4", _) => vec![Part::Uuid { label: self.values.to_string(), is_per_key: false }],
+            _ if is_base64(name, schema) && !is_unique => vec![text("dGV4dA==")],
             _ if *uses_examples && is_harmless && !is_unique => return literal(example),
             // Any constant could be the name of an existing record, which the service may then overwrite.
             (_, Purpose::Create) => vec![Part::Key],

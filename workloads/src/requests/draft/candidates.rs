@@ -31,6 +31,8 @@ pub(super) struct Candidate<'d> {
     pub(super) setups: Vec<Step>,
     /// For a write of one optional field, whether that is a free map. Few of each sort are kept.
     pub(super) is_map: Option<bool>,
+    /// Whether it is only tried if its operation does not work without optional fields.
+    pub(super) is_spare: bool,
 }
 
 pub(super) struct Candidates<'a, 'd> {
@@ -151,7 +153,7 @@ impl<'d> Candidates<'_, 'd> {
             let all = Recipe { optional: fields.iter().map(|(name, _)| *name).collect(), ..plain.clone() };
             [plain.clone(), all].into_iter().chain(single).collect()
         } else {
-            std::iter::once(plain.clone()).chain(single.filter(|_| required.is_empty())).collect()
+            std::iter::once(plain.clone()).chain(single).collect()
         }
     }
 
@@ -175,6 +177,7 @@ impl<'d> Candidates<'_, 'd> {
         (!bodies.is_empty()).then(|| Candidate {
             setups,
             is_map,
+            is_spare: recipe.purpose == Purpose::Act && !recipe.optional.is_empty(),
             ..self.candidate(Kind::Write, operation, field, bodies)
         })
     }
@@ -206,6 +209,6 @@ impl<'d> Candidates<'_, 'd> {
             )
         });
         let topic = below.and_then(|rest| rest.first().copied());
-        Candidate { alternatives: steps.collect(), topic, setups: Vec::new(), is_map: None }
+        Candidate { alternatives: steps.collect(), topic, setups: Vec::new(), is_map: None, is_spare: false }
     }
 }

@@ -101,6 +101,14 @@ impl<'d> Catalog<'d> {
         near.extend(
             ["new", "create"].iter().filter_map(|it| self.find("POST", &[collection, &[it]].concat())),
         );
+        // Another way to an object, as in `/variables/name/{name}`.
+        if let [objects @ .., field] = collection
+            && has_one_parameter
+            && is_name(&stem(field))
+            && owner(objects).len() < objects.len()
+        {
+            near.extend(self.find("POST", objects));
+        }
         let returned = self.find("GET", shape).and_then(Operation::returns);
         let mut far = self.operations.clone();
         far.retain(|it| {

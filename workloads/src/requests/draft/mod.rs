@@ -79,6 +79,16 @@ impl Drafting {
     }
 }
 
+/// Gives the parameters of its paths the values that the login has in `@parent` lines. Ordeal then creates objects below
+/// those parents. Like any other collection, they are not changed themselves.
+pub fn fill_in_parents(document: &mut Value, login: &Login) {
+    let Some(paths) = document.get_mut("paths").and_then(Value::as_object_mut) else { return };
+    let filled = |path: String| {
+        login.parents.iter().fold(path, |path, (name, value)| path.replace(&format!("{{{name}}}"), value))
+    };
+    *paths = std::mem::take(paths).into_iter().map(|(path, item)| (filled(path), item)).collect();
+}
+
 /// The writes of a document, each planned or skipped. Nothing is sent.
 ///
 /// # Errors
@@ -172,6 +182,7 @@ fn files(objects: &mut Objects<'_>, login: &Login, trial: &Trial<'_>, tried: Vec
         tried.into_iter().partition(|it| it.outcome == Outcome::Drafted);
     failed.iter().for_each(|it| objects.record(it.step.operation, it.outcome.clone()));
     failed.retain(|it| kept.iter().all(|other| other.step.operation != it.step.operation));
+    failed.sort_by_key(|it| it.step.operation);
     failed.dedup_by_key(|it| it.step.operation);
     kept.sort_by_key(|it| it.candidate.topic);
     let count = kept.len().div_ceil(WRITES_PER_FILE_MAX).max(1);

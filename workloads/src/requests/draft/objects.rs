@@ -12,7 +12,7 @@ use super::document::{Operation, Shape};
 use super::outcome::{Outcome, Skip};
 use super::sender::{Instance, Sender, at};
 use super::step::{Names, Step};
-use super::words::{is_id, is_name, is_plain, noun, optional, words};
+use super::words::{asks_for_contents, is_id, is_name, is_plain, noun, optional, words};
 use crate::requests::exact;
 use crate::requests::file::Kind;
 use crate::requests::file::template::{Part, Place, Template};
@@ -98,15 +98,19 @@ impl<'d> Objects<'d> {
         let name = collection(&operation.shape).last().unwrap_or(&"");
         body(schema, name, recipe, &mut |field, is_integer| {
             // A number such as `concurrency_limit` is no id if such objects have UUIDs.
-            if self.catalog.nouns.get(&noun(field)).is_none_or(|has_uuids| is_integer && *has_uuids) {
+            let is_no_id =
+                self.catalog.nouns.get(&noun(field)).is_none_or(|has_uuids| is_integer && *has_uuids);
+            // So is the `time` of a new item in `times`.
+            if is_no_id || (is_integer && !is_id(field) && noun(field) == noun(name)) {
                 return Referent::Nothing;
             }
             let Some(other) = self.related(field, scope).and_then(|it| self.make(it)) else {
                 return Referent::Foreign;
             };
-            let found = other.field(if is_name(field) { "name" } else { "id" });
             let fits = |value: &Value| value.is_number() == is_integer || (is_id(field) && !is_integer);
-            let Some((part, _)) = found.filter(|(_, value)| fits(value)) else { return Referent::Foreign };
+            let names: &[&str] = if is_name(field) { &["name"] } else { &["id", "name"] };
+            let found = names.iter().filter_map(|it| other.field(it)).find(|(_, value)| fits(value));
+            let Some((part, _)) = found else { return Referent::Foreign };
             let lacking = Vec::from_iter(other.setups.iter().filter(|it| !setups.contains(it)).cloned());
             setups.extend(lacking);
             Referent::Created(part)
@@ -161,7 +165,9 @@ impl<'d> Objects<'d> {
     ) -> Result<Vec<Step>, Outcome> {
         let mut unused =
             Vec::from_iter(creator.schema().into_iter().flat_map(optional).map(|(name, _)| name));
-        let mut recipe = Recipe::default();
+        // An empty repository or project refuses many writes.
+        let optional = unused.extract_if(.., |it| asks_for_contents(it)).collect();
+        let mut recipe = Recipe { optional, ..Recipe::default() };
         let mut failure = Outcome::Planned;
         for _ in 0..BODIES_MAX {
             let mut setups = parent.setups.clone();

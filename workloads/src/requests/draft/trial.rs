@@ -87,20 +87,34 @@ impl<'d> Trial<'d> {
         let mut kept = BTreeMap::new();
         let mut all = Vec::new();
         while let Some((write, is_retry)) = queue.pop_front() {
-            let count = kept.entry((write.alternatives[0].operation, write.is_map)).or_insert(0);
-            if write.is_map.is_some() && *count == FIELDS_KEPT_MAX {
+            let operation = write.alternatives[0].operation;
+            let count = |is_map| kept.get(&(operation, is_map)).copied().unwrap_or(0);
+            let has_enough = write.is_map.is_some() && count(write.is_map) == FIELDS_KEPT_MAX;
+            if has_enough || (write.is_spare && count(None) > 0) {
                 continue;
             }
-            let tried = self.write(sender, write.clone());
-            if tried.outcome == Outcome::Drafted {
-                *count += 1;
-            } else if !is_retry && write.is_map.is_none() && !is_deletion(&write) {
-                queue.insert(queue.iter().filter(|(it, _)| !is_deletion(it)).count(), (write, true));
-                continue;
+            let mut tried = self.write(sender, write.clone());
+            if tried.outcome != Outcome::Drafted && (write.is_map.is_none() || write.is_spare) {
+                if !is_retry && !is_deletion(&write) {
+                    queue.insert(queue.iter().filter(|(it, _)| !is_deletion(it)).count(), (write, true));
+                    continue;
+                }
+                tried = self.write_alone(sender, &write).unwrap_or(tried);
             }
+            *kept.entry((operation, write.is_map)).or_insert(0) +=
+                usize::from(tried.outcome == Outcome::Drafted);
             all.push(tried);
         }
         all
+    }
+
+    /// Tries a write on a fresh object, because an earlier one may be in its way. `None` unless it has an effect.
+    fn write_alone(&mut self, sender: &mut Sender<'_>, write: &Candidate<'d>) -> Option<Tried<'d>> {
+        let fresh = self.fresh(sender).ok()?;
+        let usual = std::mem::replace(&mut self.instance, fresh);
+        let tried = self.write(sender, write.clone());
+        self.instance = usual;
+        Some(tried).filter(|it| it.outcome == Outcome::Drafted)
     }
 
     fn write(&mut self, sender: &mut Sender<'_>, candidate: Candidate<'d>) -> Tried<'d> {

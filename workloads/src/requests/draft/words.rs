@@ -74,6 +74,16 @@ pub(super) fn is_sweeping(text: &str) -> bool {
     has_word(text, SWEEPING)
 }
 
+pub(super) fn asks_for_contents(field: &str) -> bool {
+    has_word(field, "init initialize")
+}
+
+pub(super) fn is_base64(field: &str, schema: &Node<'_>) -> bool {
+    let says_so = |text: &str| text.to_lowercase().contains("base64");
+    schema.text("format") == "byte"
+        || [field, schema.text("contentEncoding"), schema.text("description")].into_iter().any(says_so)
+}
+
 pub(super) fn is_name(field: &str) -> bool {
     ["title", "slug", "key", "tag", "code", "username", "value"].contains(&field)
         || ends_with_word(field, "name")

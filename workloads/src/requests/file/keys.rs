@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use ordeal_core::text::count;
 use regex_lite::{Captures, Regex};
 
-use super::model::{Kind, Request, RequestFile};
+use super::model::{Kind, Request, RequestFile, own_name};
 use super::template::{Part, Place, pattern};
 
 /// What stands in a path for a value that differs between keys, and for one of a setup that does not.
@@ -222,7 +222,7 @@ fn creator<'f>(all: &Paths<'f>, collection: &[String]) -> Option<&'f Request> {
 
 /// The placeholder for the id of a new item of a collection.
 fn created_id(all: &Paths<'_>, collection: &[String]) -> Option<String> {
-    creator(all, collection).map(|it| format!("{{{{{}.response.body.$.id}}}}", it.own_name()))
+    creator(all, collection).map(|it| format!("{{{{{}.response.body.$.id}}}}", own_name(&it.name)))
 }
 
 fn remedy(request: &Request, path: &[String], all: &Paths<'_>) -> String {

@@ -1,5 +1,6 @@
 //! The files with only `@once` requests and `@header` lines, which apply to all others.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use super::input::{FileError, Text};
@@ -14,6 +15,8 @@ const BLANKS: &str = "### ordeal-write\nPUT /{{key}}\n### ordeal-read\nGET /{{ke
 pub struct Login {
     pub(super) texts: Vec<Text>,
     pub(in crate::requests) file: RequestFile,
+    /// The values of its `@parent` lines, by the names of their parameters.
+    pub(in crate::requests) parents: BTreeMap<String, String>,
 }
 
 impl Login {
@@ -36,7 +39,8 @@ impl Login {
             RequestFile::of(texts, &Text { path, text: BLANKS.to_owned() })
         };
         let file = (1..=texts.len()).try_fold(with_blanks(&[])?, |_, end| with_blanks(&texts[..end]))?;
-        Ok((Login { texts, file }, others))
+        let parents = texts.iter().filter_map(source_of).flat_map(|it| it.parents).collect();
+        Ok((Login { texts, file, parents }, others))
     }
 
     /// A request with nothing but the headers for all.
@@ -50,8 +54,11 @@ impl Login {
     }
 }
 
-fn is_login(text: &Text) -> bool {
+fn source_of(text: &Text) -> Option<Source> {
     let mut source = Source::default();
-    source.add(&text.text, &text.files()).is_ok()
-        && source.blocks.iter().all(|it| it.mark == Some(Kind::Once))
+    source.add(&text.text, &text.files()).ok().map(|()| source)
+}
+
+fn is_login(text: &Text) -> bool {
+    source_of(text).is_some_and(|source| source.blocks.iter().all(|it| it.mark == Some(Kind::Once)))
 }

@@ -25,7 +25,7 @@ use self::credentials::Credentials;
 use self::environment::Environment;
 pub use self::input::FileError;
 use self::input::{Flaw, Text};
-pub(super) use self::model::{Kind, Request, RequestFile};
+pub(super) use self::model::{Kind, Request, RequestFile, own_name};
 use self::syntax::{Block, Source};
 use self::template::{Part, Syntax};
 use self::variables::Variables;

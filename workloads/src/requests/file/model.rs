@@ -52,12 +52,12 @@ pub(in crate::requests) struct Request {
     pub(in crate::requests) has_no_cookie_jar: bool,
 }
 
-impl Request {
-    /// Its name without that of its file.
-    pub(super) fn own_name(&self) -> &str {
-        self.name.rsplit('/').next().unwrap_or_default()
-    }
+/// The name of a request without that of its file.
+pub(in crate::requests) fn own_name(name: &str) -> &str {
+    name.rsplit('/').next().unwrap_or_default()
+}
 
+impl Request {
     /// What it is filled with, without the encodings.
     pub(in crate::requests) fn parts(&self) -> impl Iterator<Item = &Part> {
         let headers = self.headers.iter().map(|(_, value)| value);

@@ -14,7 +14,7 @@ use super::{curl, handlers};
 
 const REQUESTS_MAX: usize = 500;
 const SETTLE_MS_MAX: u64 = 60_000;
-const DIRECTIVES: [&str; 14] = [
+const DIRECTIVES: [&str; 15] = [
     "name",
     "once",
     "setup",
@@ -27,6 +27,7 @@ const DIRECTIVES: [&str; 14] = [
     "header",
     "settle",
     "known",
+    "parent",
     "disabled",
     "environment",
 ];
@@ -106,6 +107,8 @@ pub(super) struct Source {
     pub(super) skipped_scripts: Vec<usize>,
     pub(super) settle_ms: u64,
     pub(super) known: Vec<KnownCause>,
+    /// For a drafting, the values of parameters in paths.
+    pub(super) parents: BTreeMap<String, String>,
     pub(super) environment: Option<String>,
     /// What applies to all requests.
     headers: Vec<(String, String)>,
@@ -239,6 +242,14 @@ impl Source {
             "known" => {
                 let cause = value.trim().trim_matches('\'').parse();
                 self.known.push(cause.map_err(|error| format!("`@known`: {error}"))?);
+            }
+            "parent" => {
+                let is_word = |text: &str| !text.is_empty() && as_one_word(text) == text;
+                let pair = value.split_once('=').map(|(name, value)| (name.trim(), value.trim()));
+                let pair = pair.filter(|(name, value)| is_word(name) && is_word(value));
+                let (name, value) =
+                    pair.ok_or("`@parent` needs a parameter and one word, such as `project = default`")?;
+                self.parents.insert(name.to_owned(), value.to_owned());
             }
             "environment" => self.environment = Some(value.to_owned()),
             "settle" => {

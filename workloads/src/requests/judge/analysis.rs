@@ -239,7 +239,8 @@ impl<'t> Analysis<'t> {
                 it.trial.late.iter().any(|read| read.is_decided() && it.trial.age_ns(read) >= suspect.age_ns)
             };
             let stall = suspect.case.early_age();
-            let is_as_slow = |it: &Sample<'_>| it.trial.early.iter().any(|read| it.trial.age_max(read) >= stall);
+            let is_as_slow =
+                |it: &Sample<'_>| it.trial.early.iter().any(|read| it.trial.age_max(read) >= stall);
             let span_ns = samples.last()?.trial.began_ns.saturating_sub(samples.first()?.trial.began_ns);
             let need = match samples.len() {
                 ..2 => Need::Second,

@@ -27,6 +27,8 @@ pub(super) const TRIES_ALONE: usize = 12;
 /// A race must go wrong again this often, and its excess over the controls must be this unlikely by chance.
 const RECURRENCES: usize = 2;
 const CHANCE_MAX: f64 = 0.001;
+/// Each of its two requests may meet what the controls meet, so it must also go wrong this many times as often.
+const EXCESS_MIN: f64 = 2.0;
 
 /// A kind of suspect that was tried again.
 pub(super) struct Retried {
@@ -81,8 +83,7 @@ impl<'t> Tries<'_, 't> {
         let last_failed = wrong.last().map(|&at| &self.suspects[at]).filter(|it| !it.fits_no_order());
         let controls = self.controls(last_failed.unwrap_or(suspect));
         // Controls on other keys get repeated values too. What the replays show of such a field rules out chance.
-        let is_significant =
-            suspect.flaw == Flaw::RepeatedValue || races.chance_of_excess(controls) <= CHANCE_MAX;
+        let is_significant = suspect.flaw == Flaw::RepeatedValue || exceeds(races, controls);
         let is_confirmed = is_significant && wrong.len() >= RECURRENCES;
         let is_alone = wrong.iter().any(|&at| !self.suspects[at].case.trial.is_interleaved);
         let lone_tries = tries.iter().filter(|it| !it.is_interleaved).count();
@@ -154,6 +155,9 @@ impl<'t> Tries<'_, 't> {
 
     /// `recurrences`: how many of its tries have gone wrong.
     fn tries_max(&self, suspect: &Suspect<'t>, recurrences: usize, controls: Share) -> usize {
+        if controls.interval().0 * EXCESS_MIN > 1.0 {
+            return 0;
+        }
         let is_strong =
             |it: &&Suspect<'t>| it.kind() == suspect.kind() && it.is_pursued(self.spec) && !it.is_weak;
         // One fault can damage many keys, so those earn tries only once the race has recurred without it.
@@ -169,4 +173,9 @@ impl<'t> Tries<'_, 't> {
         }
         per_key * (keys + recurrences).min(TRIED_KEYS_MAX)
     }
+}
+
+fn exceeds(races: Share, controls: Share) -> bool {
+    let rate = |it: Share| f64::from(it.hits) / f64::from(it.runs.max(1));
+    races.chance_of_excess(controls) <= CHANCE_MAX && rate(races) >= EXCESS_MIN * rate(controls)
 }

@@ -19,7 +19,7 @@ use super::tries::TRIES_ALONE;
 use crate::requests::exact::{self, Compact};
 use crate::requests::file::limit::Limit;
 use crate::requests::file::template::{Part, written_path};
-use crate::requests::file::{Kind, RequestFile};
+use crate::requests::file::{Kind, RequestFile, own_name};
 use crate::requests::trial::{Exchange, RequestStep, Trial, Trials};
 
 /// The most characters of one answer, and the most paths in a sentence.
@@ -237,7 +237,7 @@ pub(super) fn passed_limit(
 /// The names of the steps that are no reads.
 fn names(file: &RequestFile, steps: impl Iterator<Item = RequestStep>) -> String {
     let writes = steps.map(|step| &file.requests[step.request]).filter(|it| it.kind != Kind::Read);
-    Vec::from_iter(writes.map(|it| &*it.name)).join(", ")
+    Vec::from_iter(writes.map(|it| own_name(&it.name))).join(", ")
 }
 
 /// `has_bodies`: whether their statuses say too little.
@@ -256,7 +256,7 @@ fn answers(spec: &Specification<'_>, writes: &[Exchange], is_race: bool, has_bod
             String::new()
         };
         let when = if write.step.follows_race() && is_race { "afterwards " } else { "" };
-        format!("{when}{}{n} → {status}{body}", request.name)
+        format!("{when}{}{n} → {status}{body}", own_name(&request.name))
     };
     Vec::from_iter(writes.iter().map(answer)).join(if is_race { " and " } else { ", then " })
 }
@@ -270,7 +270,7 @@ fn contrasted(file: &RequestFile, states: &[&State]) -> Vec<String> {
         );
         if answers.iter().any(|answer| *answer != answers[0]) {
             for (text, answer) in texts.iter_mut().zip(contrast(answers)) {
-                *text += &format!(" {} → {}", file.requests[read].name, shown(&answer));
+                *text += &format!(" {} → {}", own_name(&file.requests[read].name), shown(&answer));
             }
         }
     }

@@ -10,6 +10,7 @@
 
 use std::io::Read;
 use std::net::SocketAddr;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
@@ -217,6 +218,7 @@ impl RequestClient {
     async fn log_in(&mut self, mut login: Values) -> Result<Values, Failure> {
         let session = Arc::clone(&self.session);
         let began = Instant::now();
+        let n = session.logins.fetch_add(1, Ordering::Relaxed);
         login.cookies.clear();
         let requests = session.file.of_kind(Kind::Once);
         for &at in &requests {
@@ -225,7 +227,7 @@ impl RequestClient {
                 |why| Failure::from(HttpError::NotSent(format!("`{}` has failed: {why}", once.name)));
             let key = &session.own_key;
             let filling =
-                Filling { file: &session.file, request: once, key, n: 0, values: &login, is_stranger: false };
+                Filling { file: &session.file, request: once, key, n, values: &login, is_stranger: false };
             let answer = self.send_login(&filling).await;
             let answer = answer.map_err(|(Failure::NotDone(why) | Failure::Unknown(why))| unsent(why))?;
             // A later answer may list what has been recorded meanwhile.

@@ -153,8 +153,11 @@ impl BatchSource for Load {
             return Ok(Some(Batch::Races(Box::new(races.map(|race| (Purpose::Load, race, Aim::Nothing))))));
         }
         let spec = Specification::of(&self.file, trials);
-        let broken = Analysis::of(&spec, trials, &self.terms).broken_pairs();
-        let is_open = move |race: &Sequence| !broken.contains(&race.pair());
+        let analysis = Analysis::of(&spec, trials, &self.terms);
+        let (broken, has_failed) = (analysis.broken_pairs(), analysis.has_failed());
+        // Once the file has failed, each pair has had its races but for those with a repeat.
+        let is_open =
+            move |race: &Sequence| !broken.contains(&race.pair()) && (!has_failed || race.is_repeat());
         let has_open = preparation.scenarios.iter().any(&is_open);
         Ok(has_open.then(|| Batch::Races(with_controls(races.filter(is_open), Aim::Nothing, trials))))
     }

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
+use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -16,7 +17,7 @@ use super::masking::Pseudonyms;
 use super::timing::Pace;
 use super::values::Values;
 use crate::requests::file::template::{Part, Reference, Template};
-use crate::requests::file::{Request, RequestFile};
+use crate::requests::file::{Request, RequestFile, own_name};
 
 /// The origin of all URLs. The client knows the real one.
 const ORIGIN: &str = "http://localhost/";
@@ -44,6 +45,8 @@ pub(in crate::requests) struct Session {
     pub(super) reads: OnceLock<Vec<usize>>,
     /// When each request in progress was sent, by its key and its `{{n}}`. A generator only learns of ends.
     pub(super) times: Mutex<HashMap<(String, u32), Sent>>,
+    /// How many logins have begun. Each has UUIDs of its own.
+    pub(super) logins: AtomicU32,
     shared: Arc<Shared>,
     /// Its place among several files, in words.
     place: Option<String>,
@@ -82,6 +85,7 @@ impl Session {
             shared,
             place,
             login_time: OnceLock::new(),
+            logins: AtomicU32::new(0),
             keys: Mutex::new(keys),
             reads: OnceLock::new(),
             hasher: RandomState::new(),
@@ -192,7 +196,7 @@ impl Filling<'_> {
             (Part::Secret(name), _) => format!("${name}"),
             (Part::Answer(it), filled) => match filled {
                 Ok(value) if !it.is_credential && secrets::mask(&value) == value => value,
-                _ => format!("${}", it.request),
+                _ => format!("${}", own_name(&it.request)),
             },
             (_, filled) => filled.unwrap_or_default(),
         };

@@ -93,7 +93,7 @@ fn drafts_work_and_leave_the_records_of_the_service_unchanged() {
     let drafts = printed.stdout.rsplit(' ').nth(4).unwrap();
     let draft = folder.read(&format!("{drafts}/items.http"));
     assert!(draft.contains("# This write is left out: HTTP 404 no ### evil"), "{draft}");
-    folder.call(&format!("target check --requests {drafts} {flags}")).exits(0).prints("items/post-bump");
+    folder.call(&format!("target check --requests {drafts} {flags}")).exits(0).prints("post-bump");
     folder.call(&format!("run --requests {url}/openapi {flags} --keys 20")).prints("of 13 writes raced");
 
     let shop = shop.lock().unwrap();
@@ -116,6 +116,9 @@ fn a_dry_run_and_the_errors_send_no_write() {
         .begins("8 of 13 writes would be tried")
         .prints("records that existed before:\n  DELETE /v1/items\n")
         .prints("another document:\n  POST /v1/items/{item}/move\n");
+    folder.write("parent.http", "# @parent shelf = 1\n");
+    call("run --dry-run --requests shop.yaml --requests parent.http")
+        .prints("before:\n  DELETE /v1/items\n  POST /v1/items/delete_all_except\n  DELETE /v1/shelves/1\n");
     call("run --dry-run --requests old.json").exits(0).begins("1 of 2 writes").prints("PUT /v2/a/{b}");
     call("run --requests shop.yaml --out old.json").exits(2).logs("it exists");
     call("target check --requests other.json").exits(2).logs("not an OpenAPI document");

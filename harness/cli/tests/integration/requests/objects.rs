@@ -11,7 +11,9 @@ const CLOSE_TWICE: &str = "`closing/close` with `closing/close`";
 fn folder() -> Folder {
     let folder = super::folder();
     let whole = folder.read("cards.http");
-    let [base, login, card, load, close, get] = Vec::from_iter(whole.split("###"))[..] else { panic!("{whole}") };
+    let [base, login, card, load, close, get] = Vec::from_iter(whole.split("###"))[..] else {
+        panic!("{whole}")
+    };
     folder.write("api/login.http", [base, login].join("###"));
     folder.write("api/loading.http", ["", card, load, get].join("###"));
     folder.write("api/closing.http", ["", card, close, get].join("###"));
@@ -46,7 +48,10 @@ fn a_file_accepts_only_its_own_race_and_one_that_is_undecided_decides_for_all() 
     let run = format!("ordeal run --requests api {URL} --keys 100");
     beside(&folder, "bug-unlocked-close", &run).exits(0).prints(&format!("{CLOSE_TWICE} still went wrong"));
 
-    folder.write("api/idle.http", folder.read("api/loading.http") + "### peek\nPOST /cards/{{card.response.body.$.id}}\n");
+    folder.write(
+        "api/idle.http",
+        folder.read("api/loading.http") + "### peek\nPOST /cards/{{card.response.body.$.id}}\n",
+    );
     beside(&folder, "", &run).exits(3).prints("idle.http: `idle/peek` had no effect");
 }
 
@@ -54,7 +59,9 @@ fn a_file_accepts_only_its_own_race_and_one_that_is_undecided_decides_for_all() 
 fn mistakes_in_a_folder_are_named_before_any_request() {
     let folder = folder();
     let call = |flags: &str| folder.call(&format!("run {flags} {URL}"));
-    call("--requests api --known 'close with close'").exits(2).logs("as in 'closing/close with closing/close'");
+    call("--requests api --known 'close with close'")
+        .exits(2)
+        .logs("as in 'closing/close with closing/close'");
     call("--requests api --requests api/closing.http").exits(2).logs("has the same name");
     folder.write("empty/notes.txt", "");
     call("--requests empty --requests api/login.http").exits(2).logs("empty: there is no .http file");
@@ -86,7 +93,10 @@ fn the_objects_of_a_target_share_its_faults() {
     folder.call(&format!("run --requests api {faults} -o traits=bug-volatile --out lost")).exits(1);
     assert_eq!(anomalies(&folder, "lost"), ["lost-write", "lost-write"]);
 
-    folder.call(&format!("run {DOCUMENT} {faults} -o traits=plain --out kept")).exits(0).prints("2 of 5 writes raced");
+    folder
+        .call(&format!("run {DOCUMENT} {faults} -o traits=plain --out kept"))
+        .exits(0)
+        .prints("2 of 5 writes raced");
     assert!(finding(&folder, "kept")["details"]["coverage"].is_array());
     assert_eq!(folder.read("kept/history.jsonl").matches(r#""f":"phase","value":"start""#).count(), 1);
 }
