@@ -31,7 +31,8 @@ use crate::terminal::{eprint, warn};
 /// The least time between two lines about the drafting.
 const LINE_INTERVAL: Duration = Duration::from_secs(5);
 const NO_DRAFT: &str = "No file was drafted. If the service needs a login, give a file with it as a second --requests. \
-    If its paths lie below a prefix, the document must have that in `servers`.";
+    If its paths lie below a prefix, the document must have that in `servers`. A write that Ordeal skips needs a \
+    file of your own; see `ordeal new --from requests`.";
 
 pub(super) struct Document {
     path: PathBuf,
@@ -125,6 +126,7 @@ impl Document {
                 self.with_service(request, move |served| served.draft_into(&folder)).map(ControlFlow::Break)
             }
             Some(Exit::Valid) => {
+                sandbox::unblock_signals();
                 request.drafted = Some(folder);
                 Ok(ControlFlow::Continue(scratch))
             }

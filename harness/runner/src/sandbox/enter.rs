@@ -106,6 +106,11 @@ pub fn fork_supervised() -> Result<Entered, SandboxError> {
     fork_ending_by(ordeal_os::signals::to_stop(Signal::SIGQUIT))
 }
 
+/// Lets signals reach a parent again that goes on after its child has ended.
+pub fn unblock_signals() {
+    let _ = waited_signals().thread_unblock();
+}
+
 /// `last` is what the child gets if it must end at once.
 fn fork_ending_by(last: Signal) -> Result<Entered, SandboxError> {
     // If the parent ignored SIGCHLD, the end of the child would not be reported.

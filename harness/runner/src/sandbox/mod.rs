@@ -29,7 +29,7 @@ mod volumes;
 
 pub use container::enter_container;
 pub(crate) use container::{CONTAINER, are_ulimits_granted, hidden};
-pub use enter::{Entered, enter, fork_supervised};
+pub use enter::{Entered, enter, fork_supervised, unblock_signals};
 pub use error::SandboxError;
 pub(crate) use exec::{AS_ROOT, KEEP_NETWORK, OWN_FILES};
 pub use exec::{EXEC_COMMAND, exec_for_harness, exec_in_node};

@@ -13,8 +13,8 @@ use crate::requests::file::template::{Part, Template, pattern};
 const DEPTH_MAX: usize = 5;
 const VALUES_MAX: usize = 100;
 const TEXT_BYTES_MAX: usize = 500;
-/// The number in a new object. It is small, so that a few writes reach a limit.
-const FIRST_NUMBER: i64 = 5;
+/// The number in a new object. As a limit, it admits each `{{n}}` of a race, but not both.
+const FIRST_NUMBER: i64 = 25;
 
 /// An example that may be an id, an address or a file.
 static UNSAFE_EXAMPLE: LazyLock<Regex> =
@@ -36,8 +36,8 @@ pub(super) struct Recipe<'d> {
     pub(super) purpose: Purpose,
     /// The optional fields at the top.
     pub(super) optional: Vec<&'d str>,
-    /// A field at the top that names the object itself, with its value.
-    pub(super) own: Option<(&'d str, Part)>,
+    /// The fields at the top that name the object itself or its version, with their values.
+    pub(super) own: Vec<(&'d str, Part)>,
     /// Which value of an `enum` below the top is taken, in place of its default.
     pub(super) choice: Option<usize>,
     pub(super) uses_examples: bool,
@@ -112,7 +112,7 @@ impl Filler<'_> {
     fn scalar(&mut self, schema: &Node<'_>, name: &str, depth: usize) -> Result<Template, Skip> {
         let is_number = ["integer", "number"].contains(&schema.kind());
         let typed = |part| if is_number { vec![part] } else { enclosed("\"", vec![part], "\"") };
-        if let Some((_, own)) = self.recipe.own.as_ref().filter(|(field, _)| *field == name && depth <= 2) {
+        if let Some((_, own)) = self.recipe.own.iter().find(|(field, _)| *field == name && depth <= 2) {
             return Ok(typed(own.clone()));
         }
         let chosen =

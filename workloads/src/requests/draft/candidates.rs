@@ -5,13 +5,15 @@
 use serde_json::Value;
 
 use super::body::{Purpose, Recipe, patch};
-use super::catalog::{Resource, collection, holes};
+use super::catalog::{Resource, collection, holes, owner};
 use super::document::{HOLE, Operation};
 use super::node::Node;
-use super::objects::{Object, Objects, RANDOM_ID_CHARS_MIN};
+use super::objects::{Object, Objects, RANDOM_ID_CHARS_MIN, scalars};
 use super::outcome::Outcome;
 use super::step::{Names, Step};
-use super::words::{forbidden, is_address, is_id, is_name, is_plain, is_sweeping, noun, optional};
+use super::words::{
+    forbidden, is_address, is_id, is_name, is_plain, is_sweeping, is_version, noun, optional,
+};
 use crate::requests::file::Kind;
 use crate::requests::file::template::{Part, Place, Template};
 
@@ -53,18 +55,18 @@ impl<'d> Candidates<'_, 'd> {
         let mut reads =
             Vec::from_iter(main.map(|it| self.candidate(Kind::Read, it, "", vec![Template::new()])));
         for operation in catalog.operations.iter().filter(|it| it.is_read()) {
-            let required = operation
-                .parameters
-                .iter()
-                .filter(|it| it.text("in") == "query" && it.get("required") == true);
-            let required = Vec::from_iter(required.map(|it| it.text("name")));
             let is_filter = |it: &str| is_plain(it) && is_id(it) && noun(it) == self.resource.noun;
+            let is_due = |it: &&Node<'_>| {
+                it.get("required") == true
+                    || (is_filter(it.text("name")) && !operation.shape.starts_with(shape))
+            };
+            let required = operation.parameters.iter().filter(|it| it.text("in") == "query").filter(is_due);
+            let required = Vec::from_iter(required.map(|it| it.text("name")));
+            let is_outside = list.starts_with(owner(&operation.shape));
             let query = match (operation.shape.strip_prefix(shape), &required[..], self.object.values.last())
             {
                 (Some(rest @ ([_] | [_, _])), [], _) if holes(rest) == 0 => Template::new(),
-                (None, [name], Some(id))
-                    if operation.method == "GET" && holes(&operation.shape) == 0 && is_filter(name) =>
-                {
+                (None, [name], Some(id)) if operation.method == "GET" && is_outside && is_filter(name) => {
                     vec![Part::Text(format!("?{name}=")), id.clone()]
                 }
                 _ => continue,
@@ -86,7 +88,10 @@ impl<'d> Candidates<'_, 'd> {
             (Some(schema), Some(shown)) if schema.child("items").fields().contains_key("op") => {
                 self.patches(operation, schema, &shown.body)
             }
-            _ => self.recipes(operation).iter().filter_map(|it| self.write(operation, it)).collect(),
+            _ => {
+                let version = shown.as_ref().and_then(|it| version(operation, read, &it.body));
+                self.recipes(operation, version).iter().filter_map(|it| self.write(operation, it)).collect()
+            }
         };
         let is_conditional =
             operation.parameters.iter().any(|it| it.text("name").eq_ignore_ascii_case("if-match"));
@@ -119,20 +124,23 @@ impl<'d> Candidates<'_, 'd> {
         fields.take(EDITED_FIELDS_MAX).map(write).collect()
     }
 
-    fn recipes(&self, operation: &Operation<'d>) -> Vec<Recipe<'d>> {
+    fn recipes(&self, operation: &Operation<'d>, version: Option<(&'d str, Part)>) -> Vec<Recipe<'d>> {
         let is_edit = ["PUT", "PATCH"].contains(&operation.method) && operation.shape.ends_with(&[HOLE]);
         let mut plain =
             Recipe { purpose: if is_edit { Purpose::Edit } else { Purpose::Act }, ..Recipe::default() };
         let Some(schema) = operation.schema() else { return vec![plain] };
         let id = self.object.field("id").map(|(part, _)| part);
-        if let Some(field) = self.resource.field_in(operation) {
+        if let Some(field) = self.objects.catalog.field_in(operation, self.resource) {
             let value =
                 if is_id(field) { id.or(self.object.values.last().cloned()) } else { Some(Part::Key) };
-            return vec![Recipe { own: value.map(|it| (field, it)), ..plain }];
+            let own = Vec::from_iter(value.map(|it| (field, it)));
+            let optional = if schema.requires(field) { Vec::new() } else { vec![field] };
+            return vec![Recipe { own, optional, ..plain }];
         }
         if operation.shape == self.resource.shape {
-            plain.own = id.map(|it| ("id", it));
+            plain.own.extend(id.map(|it| ("id", it)));
         }
+        plain.own.extend(version);
         let mut fields = optional(schema);
         fields.retain(|(name, _)| !is_sweeping(name));
         fields.sort_by_key(|(name, it)| {
@@ -211,4 +219,12 @@ impl<'d> Candidates<'_, 'd> {
         let topic = below.and_then(|rest| rest.first().copied());
         Candidate { alternatives: steps.collect(), topic, setups: Vec::new(), is_map: None, is_spare: false }
     }
+}
+
+/// The required field in which a write states the version that it has read, with the placeholder for that.
+fn version<'d>(operation: &Operation<'d>, read: &Step, shown: &Value) -> Option<(&'d str, Part)> {
+    let schema = operation.schema()?;
+    let field = schema.fields().into_keys().find(|it| schema.requires(it) && is_version(it))?;
+    let paths = scalars(shown).into_iter().filter(|path| path.last().is_some_and(|last| last == field));
+    Some((field, read.answer(Place::Body(paths.min_by_key(Vec::len)?))))
 }

@@ -128,18 +128,38 @@ impl<'d> Catalog<'d> {
         creators
     }
 
-    /// The writes of an object: on it, below it, and those that name it in their body. A child has its own, but for its
-    /// creation.
+    /// The writes of an object: on it, below it, and those that name it in their body, as the creation of another object may.
+    /// A child has its own, but for its creation.
     pub(super) fn writes(&self, resource: &Resource<'d>) -> Vec<&'d Operation<'d>> {
         let is_own = |write: &&Operation<'d>| match write.shape.strip_prefix(resource.shape).map(holes) {
             Some(0) => true,
             Some(1) => self.resource(owner(&write.shape)).is_none_or(|child| child.is_created_by(write)),
             Some(_) => false,
-            None => {
-                resource.field_in(write).is_some() && !self.resources.iter().any(|it| it.is_created_by(write))
-            }
+            None => self.field_in(write, resource).is_some(),
         };
         self.operations.iter().copied().filter(is_own).filter(|it| !it.is_read()).collect()
+    }
+
+    /// The field in which a write outside an object names it, as `names` does in `POST /limits/increment`. It must be
+    /// required, unless the write only creates another object.
+    pub(super) fn field_in(&self, write: &Operation<'d>, resource: &Resource<'d>) -> Option<&'d str> {
+        let own = collection(resource.shape);
+        let is_outside = own.starts_with(owner(&write.shape)) && !write.shape.starts_with(resource.shape);
+        let schema = write
+            .schema()
+            .filter(|_| write.method == "POST" && is_outside && !resource.is_created_by(write))?;
+        let (verb, place) = write.shape.split_last()?;
+        let creates = self.resources.iter().any(|it| it.is_created_by(write));
+        let mut fields = schema.fields();
+        fields.retain(|name, _| creates || schema.requires(name));
+        if is_sweeping(verb) || fields.keys().any(|name| is_sweeping(name) && schema.requires(name)) {
+            return None;
+        }
+        let names_it = |name: &str| {
+            if noun(name).is_empty() { place == own && !creates } else { noun(name) == resource.noun }
+        };
+        fields.retain(|name, it| (is_id(name) || is_name(name)) && names_it(name) && it.kind() != "object");
+        fields.into_keys().next()
     }
 }
 
@@ -148,24 +168,9 @@ pub(super) fn parent_in<'d>(creator: &'d Operation<'d>, shape: &Shape<'d>) -> &'
     owner(if creator.shape == shape { collection(&creator.shape) } else { &creator.shape })
 }
 
-impl<'d> Resource<'d> {
+impl Resource<'_> {
     fn is_created_by(&self, operation: &Operation<'_>) -> bool {
         self.creators.iter().any(|it| it.index == operation.index)
-    }
-
-    /// The required field in which an action names such an object, as `names` does in `POST /limits/increment`.
-    pub(super) fn field_in(&self, action: &Operation<'d>) -> Option<&'d str> {
-        let schema = action.schema().filter(|_| action.method == "POST" && holes(&action.shape) == 0)?;
-        let (verb, place) = action.shape.split_last()?;
-        let mut required = schema.fields();
-        required.retain(|name, _| schema.requires(name));
-        if is_sweeping(verb) || required.keys().any(|name| is_sweeping(name)) {
-            return None;
-        }
-        let is_beside = place == collection(self.shape);
-        let names_it = |name: &str| if noun(name).is_empty() { is_beside } else { noun(name) == self.noun };
-        required.retain(|name, it| (is_id(name) || is_name(name)) && names_it(name) && it.kind() != "object");
-        required.into_keys().next()
     }
 }
 

@@ -237,7 +237,7 @@ fn guesses(object: &Object, creator: &Operation<'_>, parameter: &str) -> Vec<Par
 }
 
 /// The paths of the strings and numbers in the two upper levels of an answer, as far as a placeholder can name them.
-fn scalars(answer: &Value) -> Vec<Vec<String>> {
+pub(super) fn scalars(answer: &Value) -> Vec<Vec<String>> {
     let names = |value: &Value| {
         let all = value.as_object().into_iter().flat_map(|fields| fields.keys());
         Vec::from_iter(all.filter(|it| is_plain(it) && !it.contains('.')).cloned())

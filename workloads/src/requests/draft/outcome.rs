@@ -79,7 +79,7 @@ impl Outcome {
             Outcome::Skipped(skip) => return skip.to_string(),
             Outcome::Refused(_) => "the service refuses it",
             Outcome::NoEffect => "no read shows an effect",
-            Outcome::Setup => "it only creates objects",
+            Outcome::Setup => "it is only used as a setup",
             Outcome::Unusable(_) => "a run would refuse its draft",
             Outcome::Drafted => "it was drafted, but no race of it was judged",
         }

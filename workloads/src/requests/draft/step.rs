@@ -20,6 +20,8 @@ pub(super) struct Step {
     pub(super) url: Template,
     pub(super) headers: Vec<(String, Template)>,
     pub(super) body: Template,
+    /// The lists in its answer whose order is not compared.
+    pub(super) unordered: BTreeSet<String>,
 }
 
 impl Step {
@@ -51,6 +53,7 @@ impl Step {
             url: operation.url(values),
             headers,
             body,
+            unordered: BTreeSet::new(),
         }
     }
 
@@ -68,6 +71,7 @@ impl Step {
             Kind::Read if self.method != "GET" => vec!["# @read".to_owned()],
             Kind::Read | Kind::Write => Vec::new(),
         };
+        lines.extend(self.unordered.iter().map(|path| format!("# @unordered {path}")));
         lines.push(format!("{} {}", self.method, written(&self.url)));
         lines.extend(self.headers.iter().map(|(name, value)| format!("{name}: {}", written(value))));
         if !self.body.is_empty() {

@@ -16,8 +16,8 @@ use crate::requests::judge::masks::{Mask, loosened};
 
 /// The most writes of one operation that are kept for its free maps, and for its other optional fields.
 const FIELDS_KEPT_MAX: usize = 2;
-/// `{{n}}` counts up to this, and so never has the number of a new object.
-const N_MAX: u32 = 4;
+/// The values of `{{n}}` take turns. They are as large as in a race, and none is the number of a new object.
+const NS: std::ops::Range<u32> = 10..14;
 
 /// A write that has been tried.
 pub(super) struct Tried<'d> {
@@ -120,7 +120,7 @@ impl<'d> Trial<'d> {
     fn write(&mut self, sender: &mut Sender<'_>, candidate: Candidate<'d>) -> Tried<'d> {
         let prepared = sender.prepare(&mut self.instance, &candidate.setups).map_err(|it| it.quote);
         let before = self.views(sender, candidate.topic);
-        self.instance.n = self.instance.n % N_MAX + 1;
+        self.instance.n = NS.into_iter().find(|n| *n > self.instance.n).unwrap_or(NS.start);
         let step = match prepared
             .and_then(|()| sender.first_accepted(&mut self.instance, &candidate.alternatives))
         {
@@ -146,14 +146,28 @@ impl<'d> Trial<'d> {
     fn views(&mut self, sender: &mut Sender<'_>, topic: Option<&str>) -> BTreeMap<usize, (u16, Value)> {
         let near = self
             .reads
-            .iter()
+            .iter_mut()
             .enumerate()
             .filter(|(at, it)| *at == 0 || it.topic.is_none() || it.topic == topic);
         let masked = near.map(|(at, read)| {
             let (status, body) = view(sender, &mut self.instance, &read.step);
+            read.step.unordered.extend(lists_in(&body));
             (at, (status, read.mask.apply(&body)))
         });
         masked.collect()
+    }
+}
+
+/// The paths of the lists of records at the top of an answer. A document promises no order of those.
+fn lists_in(answer: &Value) -> Vec<String> {
+    let has_records = |value: &Value| value[0].is_object();
+    let fields = answer.as_object().into_iter().flatten();
+    let lists = fields
+        .filter(|(name, it)| has_records(it) && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_'));
+    if has_records(answer) {
+        vec!["$".to_owned()]
+    } else {
+        lists.map(|(name, _)| format!("$.{name}")).collect()
     }
 }
 

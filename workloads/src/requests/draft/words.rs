@@ -89,6 +89,10 @@ pub(super) fn is_name(field: &str) -> bool {
         || ends_with_word(field, "name")
 }
 
+pub(super) fn is_version(field: &str) -> bool {
+    ends_with_word(field, "version revision rev etag")
+}
+
 pub(super) fn is_id(field: &str) -> bool {
     ends_with_word(field, ID)
 }

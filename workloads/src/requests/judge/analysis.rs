@@ -209,8 +209,9 @@ impl<'t> Analysis<'t> {
                 {
                     witnesses.push(at);
                 }
+                let outdated = self.outdated_orders(suspect);
                 self.retried.push(retried);
-                self.lacks.extend(lack);
+                self.lacks.extend(lack.into_iter().chain(outdated));
             }
         }
         let witnesses = witnesses.into_iter().map(|at| &self.suspects[at]);
@@ -230,6 +231,15 @@ impl<'t> Analysis<'t> {
             has_faults: self.terms.has_faults,
             suspects: &self.suspects,
         }
+    }
+
+    /// A replay of each order that has had none since the key began. The date may have changed meanwhile, or what the
+    /// keys of another file have in common with it.
+    fn outdated_orders(&self, suspect: &Suspect<'t>) -> Vec<MissingEvidence<'t>> {
+        let is_newer = |it: &Sample<'_>| it.trial.began_ns > suspect.case.trial.began_ns;
+        let mut orders = suspect.case.orders();
+        orders.retain(|order| suspect.fits_no_order() && !self.spec.samples(order).iter().any(is_newer));
+        orders.into_iter().map(|sequence| MissingEvidence { need: Need::Second, sequence }).collect()
     }
 
     fn replay_lacks(&self, suspect: &Suspect<'t>) -> Vec<MissingEvidence<'t>> {

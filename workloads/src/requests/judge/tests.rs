@@ -30,6 +30,8 @@ struct Counter {
     is_broken: bool,
     /// The time before the first read of the next key.
     stall: Duration,
+    /// What the reads show as the date.
+    day: u32,
     now_ns: u64,
 }
 
@@ -48,6 +50,7 @@ impl Counter {
             loses_updates: false,
             is_broken: false,
             stall: Duration::ZERO,
+            day: 0,
             now_ns: 0,
         };
         for ns in [&[][..], &[], &[10]] {
@@ -119,7 +122,7 @@ impl Counter {
         self.now_ns += stall.as_nanos() as u64;
         for role in [Role::Early, Role::Late] {
             let is_old = role == Role::Late || stall.as_secs() > 0;
-            let answer = json!({ "total": total, "id": self.rng.next_u64(), "old": is_old });
+            let answer = json!({ "total": total, "id": self.rng.next_u64(), "old": is_old, "day": self.day });
             self.record(&key, purpose, role, RequestStep { request: GET, n: 0 }, Ok(answer));
             self.now_ns += 2_000_000_000;
         }
@@ -198,6 +201,23 @@ fn a_field_that_depends_on_the_age_of_a_slow_race_is_learnt_from_a_replay_as_slo
     assert!((0..100).any(|_| !counter.serve(&terms)));
     let spec = Specification::of(&counter.file, &counter.trials);
     assert!(Analysis::of(&spec, &counter.trials, &terms).conclude(&[]).unconfirmed.is_empty());
+}
+
+#[test]
+fn a_race_is_not_blamed_for_what_has_changed_since_its_replays() {
+    let mut counter = Counter::new(0);
+    for ns in [&[20][..], &[10, 20], &[20, 10]] {
+        counter.send(Purpose::Replay, &adds(ns));
+    }
+    counter.day = 1;
+    counter.send(Purpose::Load, &adds(&[10, 20]));
+    let terms = Terms::default();
+    let spec = Specification::of(&counter.file, &counter.trials);
+    let lacks = Analysis::of(&spec, &counter.trials, &terms).lacks;
+    assert!(matches!(lacks.iter().min_by_key(|it| it.need.rank()).unwrap().need, Need::Second));
+    counter.serve(&terms);
+    let spec = Specification::of(&counter.file, &counter.trials);
+    assert!(Analysis::of(&spec, &counter.trials, &terms).suspects.is_empty());
 }
 
 #[test]

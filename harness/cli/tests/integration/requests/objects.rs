@@ -86,6 +86,16 @@ fn a_document_is_drafted_and_raced_and_a_draft_that_fails_leaves_the_others_deci
 }
 
 #[test]
+fn the_run_of_a_document_can_be_interrupted() {
+    let script = format!(
+        "ordeal run {DOCUMENT} {URL} --keys 1000000 --for 10m --out run 2>progress & run=$!
+         until grep -q 'warm-up' progress; do kill -0 $run || exit 7; sleep 0.1; done
+         kill -TERM $run; wait $run"
+    );
+    beside(&folder(), "", &script).exits(3).prints("interrupted");
+}
+
+#[test]
 #[ignore = "long"]
 fn the_objects_of_a_target_share_its_faults() {
     let folder = folder();
