@@ -14,8 +14,8 @@ use super::volumes::Volume;
 use crate::maelstrom;
 use crate::names::is_plain_name;
 
-const NO_WORKLOAD: &str = "`workload` is missing: what should the system be tested with? For a test suite or another \
-                           command of your own, write `workload = \"command\"`";
+const NO_WORKLOAD: &str = "`workload` is missing: what should the system be tested with? For `--requests`, a test suite \
+                           or another command of your own, write `workload = \"command\"`";
 /// The signals that can ask a program to exit.
 const STOP_SIGNALS: [&str; 8] =
     ["SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGWINCH", "SIGKILL"];

@@ -7,12 +7,14 @@ use serde_json::Value;
 
 use super::node::Node;
 use super::outcome::Skip;
-use super::words::{is_address, is_base64, is_id, is_name, is_quantity, is_reference, words};
+use super::words::{is_address, is_base64, is_exclusive, is_id, is_name, is_quantity, is_reference, words};
 use crate::requests::file::template::{Part, Template, pattern};
 
 const DEPTH_MAX: usize = 5;
 const VALUES_MAX: usize = 100;
 const TEXT_BYTES_MAX: usize = 500;
+/// Room for a key and a number.
+const KEYED_CHARS: u64 = 20;
 /// The number in a new object. As a limit, it admits each `{{n}}` of a race, but not both.
 const FIRST_NUMBER: i64 = 25;
 
@@ -76,7 +78,7 @@ impl Filler<'_> {
             return Err(Skip::InvalidDescription);
         }
         match schema.kind() {
-            "boolean" => Ok(literal(&(schema.get("default") != true).into())),
+            "boolean" => Ok(literal(&(schema.get("default") != true && !is_exclusive(name)).into())),
             _ if is_address(name, schema) => Err(Skip::OtherHost),
             "array" if depth == DEPTH_MAX => Ok(vec![text("[]")]),
             "array" => Ok(enclosed("[", self.value(&schema.child("items"), name, depth + 1)?, "]")),
@@ -159,7 +161,11 @@ impl Filler<'_> {
             _ if words(name).contains(&"idempotency".to_owned()) => vec![Part::RequestId],
             (_, Purpose::Edit) if is_unique && !optional.contains(&name) => vec![Part::Key],
             _ if is_unique => vec![Part::Key, text("b")],
-            _ => vec![text("t"), Part::N],
+            _ if schema.get("maxLength").as_u64().is_some_and(|it| it < KEYED_CHARS) => {
+                vec![text("t"), Part::N]
+            }
+            // The field may have to be unique.
+            _ => vec![Part::Key, text("t"), Part::N],
         };
         enclosed("\"", parts, "\"")
     }
@@ -167,7 +173,9 @@ impl Filler<'_> {
 
 /// A JSON Patch that replaces one field.
 pub(super) fn patch(field: &str, old: &Value) -> Template {
-    let new = old.as_bool().map_or(vec![text("\"t"), Part::N, text("\"")], |old| literal(&(!old).into()));
+    let new = old.as_bool().map_or(enclosed("\"", vec![Part::Key, text("t"), Part::N], "\""), |old| {
+        literal(&(!old && !is_exclusive(field)).into())
+    });
     let members = [literal(&format!("/{field}").into()), vec![text(", \"value\": ")], new].concat();
     enclosed("[{\"op\": \"replace\", \"path\": ", members, "}]")
 }

@@ -45,15 +45,15 @@ pub(super) struct Candidates<'a, 'd> {
 }
 
 impl<'d> Candidates<'_, 'd> {
-    /// The first is that of the object itself, or else of its parent.
+    /// The first is that of the object itself, of its list, or else of its parent.
     pub(super) fn reads(&mut self) -> Vec<Candidate<'d>> {
         let catalog = self.objects.catalog;
         let shape = self.resource.shape;
         let list = collection(shape);
-        let mut showing = [shape, list, &list[..list.len() - 1]].into_iter().filter(|it| holes(it) > 0);
-        let main = showing.find_map(|it| catalog.find("GET", it));
+        let get = |shape| catalog.find("GET", shape).filter(|_| holes(shape) > 0);
+        let showing = [get(shape).or(get(list)), get(&list[..list.len() - 1])].into_iter().flatten();
         let mut reads =
-            Vec::from_iter(main.map(|it| self.candidate(Kind::Read, it, "", vec![Template::new()])));
+            Vec::from_iter(showing.map(|it| self.candidate(Kind::Read, it, "", vec![Template::new()])));
         for operation in catalog.operations.iter().filter(|it| it.is_read()) {
             let is_filter = |it: &str| is_plain(it) && is_id(it) && noun(it) == self.resource.noun;
             let is_due = |it: &&Node<'_>| {
@@ -198,7 +198,7 @@ impl<'d> Candidates<'_, 'd> {
         bodies: Vec<Template>,
     ) -> Candidate<'d> {
         let below = operation.shape.strip_prefix(self.resource.shape);
-        let rest = below.unwrap_or(&operation.shape[operation.shape.len().saturating_sub(1)..]);
+        let rest = below.unwrap_or(&operation.shape[collection(&operation.shape).len().saturating_sub(1)..]);
         let verb = if kind == Kind::Read { "get".to_owned() } else { operation.method.to_lowercase() };
         let name = self.names.fresh(&[&[&*verb], rest, &[field]].concat());
         let values = &self.object.values;

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::document::{HOLE, Operation, Shape};
 use super::outcome::{Outcome, Skip};
-use super::words::{forbidden, is_address, is_id, is_name, is_sweeping, noun, stem};
+use super::words::{forbidden, is_address, is_exclusive, is_id, is_name, is_sweeping, noun, stem};
 
 /// The most creators in other places that are tried for an object.
 const FAR_CREATORS_MAX: usize = 3;
@@ -137,7 +137,16 @@ impl<'d> Catalog<'d> {
             Some(_) => false,
             None => self.field_in(write, resource).is_some(),
         };
-        self.operations.iter().copied().filter(is_own).filter(|it| !it.is_read()).collect()
+        // Without a parent of our own, the object that loses its role could be anybody's.
+        let may_displace = |it: &Operation<'d>| {
+            holes(collection(resource.shape)) == 0 && it.shape.last().is_some_and(|verb| is_exclusive(verb))
+        };
+        self.operations
+            .iter()
+            .copied()
+            .filter(is_own)
+            .filter(|it| !it.is_read() && !may_displace(it))
+            .collect()
     }
 
     /// The field in which a write outside an object names it, as `names` does in `POST /limits/increment`. It must be

@@ -164,10 +164,7 @@ fn try_object<'d>(
     let mut candidates = Candidates { names: objects.names.clone(), objects, resource, object: &object };
     let reads = candidates.reads();
     let Objects { sender, scouts, .. } = &mut *candidates.objects;
-    // A shared parent would show the objects of all keys.
-    let shares = catalog.find("GET", resource.shape).is_some();
-    let trial = Trial::begin(sender, &object, &reads, shares);
-    let mut trial = trial.or_else(|_| Trial::begin(sender, &object, &reads, false))?;
+    let mut trial = Trial::begin(sender, &object, &reads)?;
     let _ = sender.send(&mut scouts[1], &trial.reads[0].step);
     let writes =
         catalog.writes(resource).into_iter().flat_map(|it| candidates.writes(it, &trial.reads[0].step));

@@ -66,10 +66,9 @@ impl Step {
     pub(super) fn block(&self, failure: Option<&str>) -> String {
         let written = |template: &Template| String::from_iter(template.iter().map(Part::to_string));
         let mut lines = match self.kind {
-            Kind::Once => vec!["# @once".to_owned()],
             Kind::Setup => vec!["# @setup".to_owned()],
             Kind::Read if self.method != "GET" => vec!["# @read".to_owned()],
-            Kind::Read | Kind::Write => Vec::new(),
+            _ => Vec::new(),
         };
         lines.extend(self.unordered.iter().map(|path| format!("# @unordered {path}")));
         lines.push(format!("{} {}", self.method, written(&self.url)));

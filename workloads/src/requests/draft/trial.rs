@@ -1,6 +1,7 @@
 //! Tries the candidates of an object. It keeps a write if a read shows its effect, and a read if it shows one.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
 
 use serde_json::Value;
 
@@ -10,12 +11,15 @@ use super::outcome::{Outcome, Skip};
 use super::sender::{Instance, Sender};
 use super::step::Step;
 use crate::requests::answer::{ANY_KEY, with_strings};
-use crate::requests::file::Kind;
-use crate::requests::file::template::Part;
 use crate::requests::judge::masks::{Mask, loosened};
+use crate::requests::judge::rest::PAUSES_MS;
 
 /// The most writes of one operation that are kept for its free maps, and for its other optional fields.
 const FIELDS_KEPT_MAX: usize = 2;
+/// A write gets the reads of its own topic, and others up to this number.
+const READS_MIN: usize = 8;
+/// The most states of an object in which a write that has failed is tried again.
+const STATES_MAX: usize = 8;
 /// The values of `{{n}}` take turns. They are as large as in a race, and none is the number of a new object.
 const NS: std::ops::Range<u32> = 10..14;
 
@@ -28,6 +32,17 @@ pub(super) struct Tried<'d> {
     pub(super) reads: BTreeSet<usize>,
 }
 
+impl Tried<'_> {
+    /// Whether it does more than edit one field.
+    fn is_action(&self) -> bool {
+        self.candidate.is_map.is_none() || self.candidate.is_spare
+    }
+
+    fn steps(&self) -> Vec<Step> {
+        self.candidate.setups.iter().chain([&self.step]).cloned().collect()
+    }
+}
+
 pub(super) struct Read<'d> {
     pub(super) step: Step,
     topic: Option<&'d str>,
@@ -38,27 +53,18 @@ pub(super) struct Read<'d> {
 pub(super) struct Trial<'d> {
     pub(super) setups: Vec<Step>,
     pub(super) reads: Vec<Read<'d>>,
-    /// What all keys share.
-    ancestors: Instance,
     instance: Instance,
 }
 
 impl<'d> Trial<'d> {
-    /// With `shares`, it sends the ancestors only once, so that a key costs one object.
+    /// Each key gets its own parents. A shared one could show, count or evict the objects of other keys.
     pub(super) fn begin(
         sender: &mut Sender<'_>,
         object: &Object,
         reads: &[Candidate<'d>],
-        shares: bool,
     ) -> Result<Self, Skip> {
-        let mut setups = object.setups.clone();
-        // A parent that is named by the key cannot serve other keys.
-        let is_named_by_key = object.values.iter().rev().skip(1).any(|it| *it == Part::Key);
-        let shared = if shares && !is_named_by_key { setups.len() - 1 } else { 0 };
-        setups[..shared].iter_mut().for_each(|it| it.kind = Kind::Once);
-        let mut ancestors = sender.instance();
-        sender.prepare(&mut ancestors, &setups[..shared]).map_err(|_| Skip::NoObject)?;
-        let mut trial = Trial { setups, reads: Vec::new(), instance: ancestors.clone(), ancestors };
+        let mut trial =
+            Trial { setups: object.setups.clone(), reads: Vec::new(), instance: sender.instance() };
         trial.instance = trial.fresh(sender)?;
         let mut twin = trial.fresh(sender)?;
         for read in reads {
@@ -74,47 +80,53 @@ impl<'d> Trial<'d> {
     }
 
     fn fresh(&self, sender: &mut Sender<'_>) -> Result<Instance, Skip> {
-        let mut instance = Instance { answers: self.ancestors.answers.clone(), ..sender.instance() };
+        let mut instance = sender.instance();
         sender.prepare(&mut instance, &self.setups).map_err(|_| Skip::NoObject)?;
         Ok(instance)
     }
 
-    /// Deletions come last. A write that has failed gets a second try before them, because it may need another first.
+    /// Deletions come last. A write that has failed is tried again, because it may need another first, or none.
     pub(super) fn run(&mut self, sender: &mut Sender<'_>, mut writes: Vec<Candidate<'d>>) -> Vec<Tried<'d>> {
         let is_deletion = |it: &Candidate<'_>| it.alternatives[0].method == "DELETE";
         writes.sort_by_key(|it| (is_deletion(it), is_deletion(it) && it.topic.is_none()));
-        let mut queue = VecDeque::from_iter(writes.into_iter().map(|it| (it, false)));
-        let mut kept = BTreeMap::new();
         let mut all = Vec::new();
-        while let Some((write, is_retry)) = queue.pop_front() {
-            let operation = write.alternatives[0].operation;
-            let count = |is_map| kept.get(&(operation, is_map)).copied().unwrap_or(0);
-            let has_enough = write.is_map.is_some() && count(write.is_map) == FIELDS_KEPT_MAX;
-            if has_enough || (write.is_spare && count(None) > 0) {
-                continue;
+        for write in writes {
+            if !is_superfluous(&write, &all) {
+                all.push(self.write(sender, write));
             }
-            let mut tried = self.write(sender, write.clone());
-            if tried.outcome != Outcome::Drafted && (write.is_map.is_none() || write.is_spare) {
-                if !is_retry && !is_deletion(&write) {
-                    queue.insert(queue.iter().filter(|(it, _)| !is_deletion(it)).count(), (write, true));
+        }
+        let actions = all.iter().filter(|it| it.outcome == Outcome::Drafted && it.is_action());
+        let chain = actions.clone().filter(|it| !is_deletion(&it.candidate)).flat_map(Tried::steps).collect();
+        let mut states =
+            VecDeque::from_iter([Vec::new(), chain].into_iter().chain(actions.map(Tried::steps)));
+        for _ in 0..STATES_MAX {
+            let Some(state) = states.pop_front() else { break };
+            let mut is_reached = false;
+            for at in 0..all.len() {
+                let Tried { candidate, outcome, .. } = &all[at];
+                if *outcome == Outcome::Drafted || !all[at].is_action() || is_superfluous(candidate, &all) {
                     continue;
                 }
-                tried = self.write_alone(sender, &write).unwrap_or(tried);
+                if !is_reached && self.reach(sender, &state).is_none() {
+                    break;
+                }
+                let tried = self.write(sender, candidate.clone());
+                is_reached = tried.outcome != Outcome::Drafted;
+                if !is_reached {
+                    states.push_front([state.clone(), tried.steps()].concat());
+                    all[at] = tried;
+                }
             }
-            *kept.entry((operation, write.is_map)).or_insert(0) +=
-                usize::from(tried.outcome == Outcome::Drafted);
-            all.push(tried);
         }
         all
     }
 
-    /// Tries a write on a fresh object, because an earlier one may be in its way. `None` unless it has an effect.
-    fn write_alone(&mut self, sender: &mut Sender<'_>, write: &Candidate<'d>) -> Option<Tried<'d>> {
-        let fresh = self.fresh(sender).ok()?;
-        let usual = std::mem::replace(&mut self.instance, fresh);
-        let tried = self.write(sender, write.clone());
-        self.instance = usual;
-        Some(tried).filter(|it| it.outcome == Outcome::Drafted)
+    /// Goes on with a fresh object that has had these requests.
+    fn reach(&mut self, sender: &mut Sender<'_>, steps: &[Step]) -> Option<()> {
+        self.instance = self.fresh(sender).ok()?;
+        // A write may need the version that the first read shows.
+        let _ = sender.send(&mut self.instance, &self.reads[0].step);
+        sender.prepare(&mut self.instance, steps).ok()
     }
 
     fn write(&mut self, sender: &mut Sender<'_>, candidate: Candidate<'d>) -> Tried<'d> {
@@ -130,9 +142,19 @@ impl<'d> Trial<'d> {
                 return Tried { candidate, step, outcome: Outcome::Refused(error), reads: BTreeSet::new() };
             }
         };
-        let after = self.views(sender, candidate.topic);
-        let has_changed = |at: &usize| before[at] != after[at] && before[at].0 != 0 && after[at].0 != 0;
-        let reads = BTreeSet::from_iter(before.keys().copied().filter(has_changed));
+        let changed = |after: &BTreeMap<usize, (u16, Value)>| {
+            let has_changed = |at: &usize| before[at] != after[at] && before[at].0 != 0 && after[at].0 != 0;
+            BTreeSet::from_iter(before.keys().copied().filter(has_changed))
+        };
+        let mut after = self.views(sender, candidate.topic);
+        let is_queued = self.instance.answers[&step.name].status == 202;
+        for pause_ms in PAUSES_MS {
+            if is_queued && changed(&after).is_empty() {
+                std::thread::sleep(Duration::from_millis(pause_ms));
+                after = self.views(sender, candidate.topic);
+            }
+        }
+        let reads = changed(&after);
         if after[&0].0 >= 300
             && let Ok(fresh) = self.fresh(sender)
         {
@@ -144,18 +166,25 @@ impl<'d> Trial<'d> {
 
     /// What the reads that may show a write of this topic show now, by their positions.
     fn views(&mut self, sender: &mut Sender<'_>, topic: Option<&str>) -> BTreeMap<usize, (u16, Value)> {
-        let near = self
-            .reads
-            .iter_mut()
-            .enumerate()
-            .filter(|(at, it)| *at == 0 || it.topic.is_none() || it.topic == topic);
-        let masked = near.map(|(at, read)| {
+        let is_near = |at: usize, it: &Read<'_>| at == 0 || it.topic.is_none() || it.topic == topic;
+        let mut reads = Vec::from_iter(self.reads.iter_mut().enumerate());
+        reads.sort_by_key(|(at, it)| !is_near(*at, it));
+        reads.truncate(reads.partition_point(|(at, it)| is_near(*at, it)).max(READS_MIN));
+        let masked = reads.into_iter().map(|(at, read)| {
             let (status, body) = view(sender, &mut self.instance, &read.step);
             read.step.unordered.extend(lists_in(&body));
             (at, (status, read.mask.apply(&body)))
         });
         masked.collect()
     }
+}
+
+/// Whether enough forms of its operation work already.
+fn is_superfluous(write: &Candidate<'_>, tried: &[Tried<'_>]) -> bool {
+    let kept = tried.iter().filter(|it| it.outcome == Outcome::Drafted);
+    let kept = kept.filter(|it| it.step.operation == write.alternatives[0].operation);
+    let count = |is_map| kept.clone().filter(|it| it.candidate.is_map == is_map).count();
+    (write.is_map.is_some() && count(write.is_map) == FIELDS_KEPT_MAX) || (write.is_spare && count(None) > 0)
 }
 
 /// The paths of the lists of records at the top of an answer. A document promises no order of those.

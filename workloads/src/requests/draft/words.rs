@@ -23,6 +23,8 @@ const QUANTITY: &str = "amount count quantity qty total sum balance price cost c
     delta increment rollout dimension seat vote unit cent fee discount threshold estimate progress concurrency";
 /// An action with such a word may change more than the objects that it names.
 const SWEEPING: &str = "all except other purge prune clear cleanup truncate wipe replace reorder keep retain";
+/// What one object gains by such a word, another may lose.
+const EXCLUSIVE: &str = "activate active default primary current promote";
 
 /// A word in lower case and in the singular.
 pub(super) fn stem(word: &str) -> String {
@@ -72,6 +74,10 @@ pub(super) fn forbidden(text: &str) -> Option<Skip> {
 
 pub(super) fn is_sweeping(text: &str) -> bool {
     has_word(text, SWEEPING)
+}
+
+pub(super) fn is_exclusive(text: &str) -> bool {
+    ends_with_word(text, EXCLUSIVE)
 }
 
 pub(super) fn asks_for_contents(field: &str) -> bool {

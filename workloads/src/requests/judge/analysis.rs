@@ -141,10 +141,7 @@ impl<'t> Analysis<'t> {
                     .push(MissingEvidence { need: Need::More(3 * done, disturbance.delay), sequence });
             }
         }
-        // The replays of such a service prove nothing.
-        if spec.unstable.is_empty() {
-            analysis.pursue();
-        }
+        analysis.pursue();
         analysis
     }
 
@@ -168,6 +165,9 @@ impl<'t> Analysis<'t> {
         let mut frequency = BTreeMap::new();
         let mut of_load =
             Vec::from_iter((0..self.suspects.len()).filter(|&at| self.suspects[at].gets_tries(self.spec)));
+        // The replays of a request whose status varies prove nothing.
+        let is_stable = |it: &Exchange| !self.spec.unstable.contains_key(&it.step.request);
+        of_load.retain(|&at| self.suspects[at].case.trial.exchanges().all(is_stable));
         of_load
             .iter()
             .for_each(|&at| *frequency.entry(self.suspects[at].case.trial.scenario()).or_insert(0) += 1);
