@@ -39,12 +39,16 @@ fn adds(ns: &[u32]) -> Sequence {
     Sequence { lead: Vec::new(), writes: ns.iter().map(|&n| RequestStep { request: ADD, n }).collect() }
 }
 
+fn read(text: &str) -> RequestFile {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("api.http"), text).unwrap();
+    objects::read(&[folder.path().join("api.http")]).unwrap().remove(0)
+}
+
 impl Counter {
     fn new(seed: u64) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::write(folder.path().join("api.http"), FILE).unwrap();
         let mut counter = Counter {
-            file: objects::read(&[folder.path().join("api.http")]).unwrap().remove(0),
+            file: read(FILE),
             trials: Trials::default(),
             rng: Rng::new(seed),
             loses_updates: false,
@@ -177,6 +181,27 @@ fn lost_requests_neither_hide_a_lost_update_nor_look_like_one() {
             doubt.map(|it| it.describe(&analysis))
         );
     }
+}
+
+#[test]
+fn a_request_whose_status_varies_does_not_hide_the_race_of_another() {
+    let file = read(&format!("{FILE}### rename\nPUT /{{{{key}}}}\n"));
+    let mut counter = Counter { file, loses_updates: true, ..Counter::new(0) };
+    (0..20).for_each(|_| counter.send(Purpose::Load, &adds(&[10, 20])));
+    for (key, outcome) in [("ka", Ok(json!({}))), ("kb", Err("HTTP 409"))] {
+        counter.record(key, Purpose::Replay, Role::Write, RequestStep { request: 2, n: 10 }, outcome);
+        counter.record(
+            key,
+            Purpose::Replay,
+            Role::Early,
+            RequestStep { request: GET, n: 0 },
+            Ok(json!({ "total": 0 })),
+        );
+    }
+    let terms = Terms::default();
+    (0..20).take_while(|_| counter.serve(&terms)).count();
+    let spec = Specification::of(&counter.file, &counter.trials);
+    assert!(!spec.unstable.is_empty() && Analysis::of(&spec, &counter.trials, &terms).has_failed());
 }
 
 #[test]

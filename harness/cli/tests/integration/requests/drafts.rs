@@ -47,6 +47,45 @@ impl Shop {
         }
     }
 
+    /// The service of `orders.yaml`. `steps` are those of the path after `/v1/orders`.
+    fn answer_for_orders(&mut self, method: &str, steps: &[&str], body: &Value) -> (u16, Value) {
+        let id = format!("id{:06}", self.writes.len());
+        if method == "POST" && matches!(steps, [] | [_, "lines"]) {
+            self.records.insert(id.clone(), json!({ "id": id, "state": "new", "archived": false }));
+            return (201, self.records[&id].clone());
+        }
+        let payments = format!("{}/payments", steps[0]);
+        let mut order = self.records[steps[0]].clone();
+        let status = match (method, &steps[1..], order["state"].as_str().unwrap()) {
+            ("GET", ["payments"], _) => return (200, self.records.contains_key(&payments).into()),
+            ("GET", ["lines", line], _) => return (200, self.records[*line].clone()),
+            ("GET", ..) => {
+                // What is queued only shows in the next read.
+                let is_archived = self.records.contains_key(&format!("{}/queued", steps[0]));
+                self.records.get_mut(steps[0]).unwrap()["archived"] = is_archived.into();
+                return (200, order);
+            }
+            (_, ["archive"], _) => {
+                self.records.insert(format!("{}/queued", steps[0]), Value::Null).map_or(202, |_| 409)
+            }
+            (_, ["charge"], _) => self.records.insert(payments, Value::Null).map_or(200, |_| 409),
+            ("PATCH", ["lines", line], _) => {
+                self.records.get_mut(*line).unwrap()["sku"] = body["sku"].clone();
+                order["skus"] = body["sku"].clone();
+                200
+            }
+            (_, [verb @ ("cancel" | "pay")], "new")
+            | (_, [verb @ "ship"], "pay")
+            | (_, [verb @ "deliver"], "ship") => {
+                order["state"] = (*verb).into();
+                200
+            }
+            _ => 409,
+        };
+        self.records.insert(steps[0].to_owned(), order);
+        (status, Value::Null)
+    }
+
     fn serve(&mut self, mut stream: &TcpStream) {
         let mut reader = BufReader::new(stream);
         let head = Vec::from_iter((&mut reader).lines().map(Result::unwrap).take_while(|it| !it.is_empty()));
@@ -62,6 +101,9 @@ impl Shop {
             "/login" => (200, json!({ "token": "s3ss10n-t0ken" })),
             _ if !head.contains(&"x-token: s3ss10n-t0ken".to_owned()) => (401, Value::Null),
             "/private" => (200, DOCUMENT.into()),
+            _ if path.starts_with("/v1/orders") => {
+                self.answer_for_orders(method, &Vec::from_iter(path.split('/').skip(3)), &body)
+            }
             _ => self.answer(method, path, &body),
         };
         let text = answer.as_str().map_or(answer.to_string(), str::to_owned);
@@ -103,6 +145,23 @@ fn drafts_work_and_leave_the_records_of_the_service_unchanged() {
     {
         assert!(shop.writes.iter().all(|it| !it.contains(foreign)), "{foreign}: {:#?}", shop.writes);
     }
+}
+
+#[test]
+fn a_write_is_drafted_if_it_needs_others_first_or_shows_late_or_elsewhere() {
+    let (url, shop) = start();
+    let folder = Folder::with(&[("login.http", LOGIN), ("orders.yaml", include_str!("orders.yaml"))]);
+    let printed =
+        folder.call(&format!("target check --requests orders.yaml --requests login.http --url {url}"));
+    let printed = printed.exits(0).begins("7 of 10 writes drafted");
+    let drafts = printed.stdout.rsplit(' ').nth(4).unwrap();
+    let [orders, lines] = ["orders", "lines"].map(|it| folder.read(&format!("{drafts}/{it}.http")));
+    for name in ["post-archive", "post-charge", "post-deliver", "get-payments"] {
+        assert!(orders.contains(&format!("### {name}\n")), "{orders}");
+    }
+    assert!(lines.contains("### get-orders\n") && lines.contains("{{key}}t{{n}}"), "{lines}");
+    assert!(!lines.contains("@once"), "each key has its own order: {lines}");
+    assert!(shop.lock().unwrap().writes.iter().all(|it| !it.contains("activate")));
 }
 
 #[test]
