@@ -30,6 +30,9 @@ const LARGE: [&str; 6] = ["test", "run", "up", "search", "crash-test", "generate
 /// Those of their options that `-h` shows.
 const COMMON: &str = "target url nodes option build load requests setup check for faults crash plan budget known out \
                       json operations violation format output io-errors";
+/// Those that `run -h` shows in their place, for the loop of editing and running.
+const COMMON_OF_RUN: &str =
+    "target url requests bug for faults stages plan again seed promise stop-at-violation";
 
 /// The options of each topic. Others keep the heading that they have.
 const TOPICS: [(&str, &str); 5] = [
@@ -46,7 +49,8 @@ pub(super) fn arranged(all: Command, style: Style) -> Command {
     let [short, long] = [false, true].map(|is_long| overview(&all, is_long, style));
     let arrange = |command: Command| {
         if LARGE.contains(&command.get_name()) {
-            command.mut_args(|option| shorten(by_topic(option)))
+            let common = if command.get_name() == "run" { COMMON_OF_RUN } else { COMMON };
+            command.mut_args(|option| shorten(by_topic(option), common))
         } else {
             command
         }
@@ -108,10 +112,10 @@ fn by_topic(option: Arg) -> Arg {
 }
 
 /// Leaves the first clause of its description to `-h`, or nothing.
-fn shorten(option: Arg) -> Arg {
+fn shorten(option: Arg, common: &str) -> Arg {
     let Some(whole) = option.get_help().map(ToString::to_string) else { return option };
     let ends = [". ", "; ", ": ", " [", " (", ", e.g.", ", such as", ", as for"];
     let end = ends.into_iter().filter_map(|end| whole.find(end)).min().unwrap_or(whole.len());
-    let is_rare = option.is_hide_short_help_set() || !option.is_positional() && !is_among(&option, COMMON);
+    let is_rare = option.is_hide_short_help_set() || !option.is_positional() && !is_among(&option, common);
     option.help(whole[..end].to_owned()).long_help(whole).hide_short_help(is_rare)
 }

@@ -52,7 +52,7 @@ pub(crate) struct RunArgs {
     pub(crate) store: Vec<String>,
     /// A violation that does not make the run fail: ANOMALY, 'ANOMALY after EFFECT', 'ANOMALY: FATAL LINE', or two requests
     /// as in 'pay with cancel'; may be repeated
-    #[arg(long, value_name = "CAUSE", hide_short_help = true)]
+    #[arg(long, value_name = "CAUSE")]
     pub(crate) known: Vec<KnownCause>,
     /// A violation that the campaign of this run accepts
     #[arg(long, hide = true)]
@@ -106,7 +106,7 @@ pub(crate) struct RunArgs {
     pub(crate) check: Vec<String>,
     /// Run this plan.json; other options override it. Its faults stay unless `--faults` is given. For a plan from
     /// another machine, `--target` names the manifest on this one
-    #[arg(hide_short_help = true, long, value_name = "FILE", conflicts_with_all = ["workload", "upgrade", "roll_back"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["workload", "upgrade", "roll_back"])]
     pub(crate) plan: Option<PathBuf>,
     /// Ask whether the violation of this run is gone: try only the faults or the races that led to it, many times
     #[arg(long, value_name = "RUN", conflicts_with_all = ["plan", "workload", "load", "url", "faults", "stages", "upgrade"])]

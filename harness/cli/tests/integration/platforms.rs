@@ -88,15 +88,15 @@ fn everything_works_with_the_recommended_flags() {
     docker.lacks(&[flags_for_newcomers()], &[]);
 }
 
-/// Those flags of the README's container that grant something.
+/// Those flags of the manual's container that grant something.
 fn flags_for_newcomers() -> &'static str {
     &DOCKER_RUN[DOCKER_RUN.find("--security-opt").unwrap()..DOCKER_RUN.find(" -v ").unwrap()]
 }
 
 #[test]
-fn the_readme_and_the_dev_container_have_the_command_that_errors_print() {
+fn the_manual_and_the_dev_container_have_the_command_that_errors_print() {
     let read = |file: &str| std::fs::read_to_string(repository().join(file)).unwrap();
-    assert!(read("README.md").contains(DOCKER_RUN));
+    assert!(read("harness/manual/reference/platforms.md").contains(DOCKER_RUN));
     let container: serde_json::Value = read(".devcontainer/devcontainer.json").parse().unwrap();
     assert_eq!(container["runArgs"], serde_json::Value::from_iter(flags_for_newcomers().split(' ')));
 }

@@ -6,8 +6,8 @@ info:
   description: |
     **Business core.** A bank keeps accounts, and transfers money between them. Each balance is linearizable and never
     negative. A transfer changes both accounts or neither, so `/balances` of all accounts always has the same total.
-    Without the pattern, the response to a transfer may omit any field; those that it has are checked. Only then does
-    the load have concurrent transfers that a balance covers singly, but not together.
+    Without the pattern, the response to a transfer may omit any field; those that it has are checked. In that mode,
+    the load also sends two transfers at once from an account that has enough money for only one of them.
 
     What a response says about a request:
 
