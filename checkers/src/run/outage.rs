@@ -265,7 +265,7 @@ impl<'c> AvailabilityLog<'c> {
                 "inside_faults",
                 json!(figures(self.operations.iter().filter(|seen| !is_calm(seen)), &baseline)),
             )
-            .with("by_fault", json!(by_fault(&self.operations, &outages, &faults, &baseline, load.1)))
+            .with("by_fault", json!(by_fault(&self.operations, &outages, &timeline, &baseline, load.1)))
     }
 
     fn slices(&self, load: Span, is_bad: impl Fn(&OpTiming) -> bool) -> Slices {

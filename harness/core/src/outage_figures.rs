@@ -18,7 +18,7 @@ pub struct OutageFigures {
     pub by_fault: Option<Vec<FaultFigures>>,
 }
 
-/// A group of operations. Latencies are those of the successful ones.
+/// A group of operations. Quantiles are those of the successful ones.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct LoadFigures {
     /// Their number.
@@ -29,7 +29,7 @@ pub struct LoadFigures {
     pub latency_ms_p50: Option<f64>,
     /// The 99th percentile.
     pub latency_ms_p99: Option<f64>,
-    /// The greatest.
+    /// The greatest of all.
     pub latency_ms_max: Option<f64>,
 }
 

@@ -238,6 +238,28 @@ impl Timeline {
         self.stops.push(Outage { node, down: true, from_ns, to_ns: u64::MAX });
     }
 
+    /// From the first stop of a node by the fault until the last of these nodes was restarted.
+    pub fn down(&self, fault: &FaultWindow) -> Option<(u64, u64)> {
+        let by_it = |stop: &&Outage| {
+            (fault.from_ns..=fault.healing_ns).contains(&stop.from_ns)
+                && fault.nodes().any(|it| it == stop.node)
+        };
+        let stops = self.stops.iter().filter(by_it);
+        Some((
+            stops.clone().map(|it| it.from_ns).min()?,
+            stops.map(|it| it.to_ns).max()?.max(fault.healing_ns),
+        ))
+    }
+
+    /// The windows as users see them, from `from_ns` to `to_ns`. A fault that stopped nodes lasts while they were down.
+    pub fn lasting(&self) -> Vec<FaultWindow> {
+        let lasting = |fault: &FaultWindow| {
+            let (from_ns, to_ns) = self.down(fault).unwrap_or((fault.in_force_ns, fault.to_ns));
+            FaultWindow { in_force_ns: fault.in_force_ns.min(from_ns), to_ns, ..fault.clone() }
+        };
+        self.faults.iter().map(lasting).collect()
+    }
+
     /// The periods in which clients could not reach a node, because it was not running or a partition cut it off.
     pub fn outages(&self) -> Vec<Outage> {
         let cut_off = self.faults.iter().flat_map(|window| {

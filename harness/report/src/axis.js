@@ -11,6 +11,7 @@
   const ROW = 15, LATENCY = 130, RATE = 70, CLOCKS = 90, GAP = 10;
   // More operations than this are merged by pixel.
   const SINGLE = 4000;
+  const DOUBLE_CLICK_MS = 300, SAVE_MS = 200;
   // The latency scale: steps per power of ten, from 0.1 µs.
   const STEPS = 25, LEVELS = 256;
   const TEST_ROW = 24, TEST_COLOURS = {passed: 'ok', failed: 'bad', inconclusive: 'fail'};
@@ -213,7 +214,8 @@
         const bar = box(fault.from, fault.to, y + 1, ROW - 3, colour.bad, faultRow === 'kind' ? 0.3 : 0.7);
         if (!bar) continue;
         if (faultRow === 'kind') text(fault.words, bar[0] + 3, y + 11, colour.text, bar[2] - 4);
-        spots.push([bar[0] - 2, bar[1], bar[2] + 4, bar[3], `${fault.words}\n${moment(fault.from)} to ${moment(fault.to)}`]);
+        const hit = fault.nodes.length ? '\nhits ' + fault.nodes.map(label).join(', ') : '';
+        spots.push([bar[0] - 2, bar[1], bar[2] + 4, bar[3], `${fault.words}\n${moment(fault.from)} to ${moment(fault.to)}${hit}`]);
       }
     });
   }
@@ -484,6 +486,9 @@
     view = [from, from + span];
     draw();
     table?.update();
+    // For a reload. Browsers limit how often this is done.
+    clearTimeout(saving);
+    saving = setTimeout(() => history.replaceState({view, end: data.end}, ''), SAVE_MS);
   }
   // Shows an anomaly or a test, with the same time again on either side.
   function zoomTo({from, to}) {
@@ -509,7 +514,7 @@
     else return;
     event.preventDefault();
   }, {passive: false});
-  let begun = null;
+  let begun = null, clicking = 0, saving = 0;
   canvas.onpointerdown = event => {
     begun = event.button === 0 && event.offsetX >= left ? event.offsetX : null;
     if (begun !== null) canvas.setPointerCapture(event.pointerId);
@@ -528,18 +533,29 @@
     if (from !== null && Math.abs(to - from) >= 5) return look(...[ns(from), ns(to)].sort((a, b) => a - b));
     const spot = spots.findLast(([x, y, width, height, , id]) => id && to >= x && to <= x + width && event.offsetY >= y && event.offsetY <= y + height);
     const clicked = ops ? operationAt(to, event.offsetY) : -1;
-    if (clicked >= 0) table?.select(clicked);
-    else if (spot) location.hash = spot[5];
+    // Both scroll the page, so they wait for a second click.
+    clearTimeout(clicking);
+    clicking = setTimeout(() => {
+      if (clicked >= 0) table?.select(clicked);
+      else if (spot) location.hash = spot[5];
+    }, DOUBLE_CLICK_MS);
   };
   canvas.onpointerleave = () => tip.hidden = true;
-  canvas.ondblclick = actions.all;
+  canvas.ondblclick = () => {
+    clearTimeout(clicking);
+    actions.all();
+  };
   for (const link of document.querySelectorAll('[data-anomaly], [data-zoom]')) {
     const target = link.dataset.anomaly || link.dataset.zoom;
-    link.onclick = () => zoomTo([...data.anomalies, ...data.executions].find(({id}) => id === target));
+    link.onclick = () => {
+      table?.clear();
+      zoomTo([...data.anomalies, ...data.executions].find(({id}) => id === target));
+    };
   }
   // A short test would vanish behind a long start.
   const first = [...data.executions, ...data.anomalies, ...data.faults].reduce((least, {from}) => Math.min(least, from), data.end);
   if (data.executions.length && first > data.end / 2 && first < data.end) view[0] = first - (data.end - first) / 10;
+  if (history.state?.end === data.end) view = history.state.view;
   pick.hidden = tip.hidden = true;
   new ResizeObserver(() => canvas.clientWidth !== width && draw()).observe(canvas);
   matchMedia('(prefers-color-scheme: dark)').addEventListener('change', draw);

@@ -105,8 +105,11 @@ pub(crate) fn axis(
             div id="pick" {}
             div id="tip" {}
         }
-        @if !has_clients && timeline.faults.iter().any(|fault| fault.cut().next().is_some()) {
-            p.note { code { "a | b" } " means that a and b cannot reach each other. A fault is healed when Ordeal has undone it." }
+        @if timeline.faults.iter().any(|fault| fault.cut().next().is_some()) {
+            p.note {
+                code { "a | b" } " means that a and b cannot reach each other, and " code { "a → b" }
+                " that a fault hits what a sends to b. A fault is healed when Ordeal has undone it."
+            }
         }
         (table::section(judged, operations))
         script type="application/json" id="run" { (embedded(&data)) }
@@ -179,15 +182,15 @@ fn phases(timeline: &Timeline, time: &dyn Fn(u64) -> u64) -> Vec<Value> {
 }
 
 fn faults(timeline: &Timeline, names: &NodeNames, time: &dyn Fn(u64) -> u64) -> Vec<Value> {
-    let proved = timeline.injections.iter().filter(|fault| fault.proved);
-    let described = proved.map(|fault| {
+    let proved = timeline.lasting().into_iter().zip(&timeline.injections).filter(|(fault, _)| fault.proved);
+    let described = proved.map(|(fault, injection)| {
         let words = names.fault(&fault.fault, &fault.installed);
         json!({
             "kind": fault.fault,
             "words": words,
-            "nodes": affected(&fault.effects),
-            "from": time(fault.in_force_ns),
-            "to": time(fault.healing_ns),
+            "nodes": affected(&injection.effects),
+            "from": time(fault.from_ns),
+            "to": time(fault.to_ns),
         })
     });
     described.collect()

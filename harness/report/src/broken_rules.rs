@@ -50,6 +50,7 @@ impl Page<'_> {
             @for (nth, anomaly) in shown.iter().enumerate() {
                 div id=[self.anchor(anomaly)] {
                     (rule_html::example(rule, nth))
+                    @if let Some(script) = &rule.examples[nth].script { p { "The script: " a href=(script) { (script) } } }
                     (anomalies::drawn(self.scene, anomaly))
                     (self.proof(anomaly))
                 }

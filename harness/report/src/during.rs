@@ -1,9 +1,7 @@
 //! Which faults were in force during given operations.
 
 use ordeal_core::rules::EarlierFaults;
-use ordeal_core::{
-    Effect, Effects, FaultWindow, History, Injection, NodeNames, Operation, Outage, StageSpan, Timeline,
-};
+use ordeal_core::{Effect, Effects, History, Injection, NodeNames, Operation, StageSpan, Timeline};
 
 use crate::format;
 
@@ -12,8 +10,7 @@ const LISTED_MAX: usize = 6;
 
 /// The faults of a run, and when nodes were down.
 pub(crate) struct Faults {
-    injections: Vec<Injection>,
-    outages: Vec<Outage>,
+    timeline: Timeline,
     stages: Vec<StageSpan>,
     pub(crate) names: NodeNames,
 }
@@ -29,15 +26,14 @@ pub(crate) fn hull(spans: impl Iterator<Item = Span>) -> Option<Span> {
 impl Faults {
     /// The faults in a history.
     pub(crate) fn of(history: &History) -> Self {
-        let timeline = Timeline::of(&history.events);
-        let outages = timeline.outages().into_iter().filter(|outage| outage.down).collect();
         let stages = StageSpan::all(&history.events);
-        Faults { outages, stages, injections: timeline.injections, names: format::names(history) }
+        Faults { timeline: Timeline::of(&history.events), stages, names: format::names(history) }
     }
 
     /// The faults at this time, or else the last one before it: `during kill db`.
     pub(crate) fn at(&self, time_ns: u64) -> String {
-        let begun = || self.injections.iter().filter(|fault| fault.proved && fault.from_ns <= time_ns);
+        let begun =
+            || self.timeline.injections.iter().filter(|fault| fault.proved && fault.from_ns <= time_ns);
         let words = |fault: &Injection| self.names.fault(&fault.fault, &fault.installed);
         // A fault has effects before its probe ends, and until its healing does.
         let active = Vec::from_iter(begun().filter(|fault| time_ns <= fault.to_ns).map(words));
@@ -57,22 +53,24 @@ impl Faults {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.injections.is_empty()
+        self.timeline.injections.is_empty()
     }
 
     /// Whether any had begun by this time, even one that was not seen to take effect.
     pub(crate) fn any_before(&self, time_ns: u64) -> bool {
-        self.injections.iter().any(|fault| fault.from_ns <= time_ns)
+        self.timeline.injections.iter().any(|fault| fault.from_ns <= time_ns)
     }
 
     /// What the faults that had begun by this time may have done. One with unknown effects may have done anything.
     pub(crate) fn before(&self, time_ns: u64) -> EarlierFaults {
         use Effect::*;
-        let begun = || self.injections.iter().filter(|it| it.from_ns <= time_ns).map(|it| &it.effects);
+        let begun =
+            || self.timeline.injections.iter().filter(|it| it.from_ns <= time_ns).map(|it| &it.effects);
         let has = |wanted: &[Effect]| begun().any(|it| *it == Effects::default() || it.has_any(wanted));
         EarlierFaults {
             any: true,
-            crash: has(&[Stopped, MayExit, Operated]) || self.outages.iter().any(|it| it.from_ns <= time_ns),
+            crash: has(&[Stopped, MayExit, Operated])
+                || self.timeline.outages().iter().any(|it| it.down && it.from_ns <= time_ns),
             isolation: has(&[LinkCut, LinkDegraded, Suspended, Slowed, Starved, Operated, ClientsSuspended]),
         }
     }
@@ -95,26 +93,8 @@ impl Faults {
 
     /// The faults that took effect, each with the time in which it may have had one. That begins before its probe ends.
     pub(crate) fn proved(&self) -> impl Iterator<Item = (&Injection, Span)> {
-        let proved = self.injections.iter().filter(|fault| fault.proved);
-        proved.map(|fault| (fault, self.down(fault).unwrap_or((fault.from_ns, fault.to_ns))))
-    }
-
-    /// From the first stop of a node by the fault until the last of these nodes was restarted.
-    fn down(&self, fault: &FaultWindow) -> Option<Span> {
-        let by_it = |outage: &&Outage| (fault.from_ns..=fault.healing_ns).contains(&outage.from_ns);
-        let stopped =
-            self.outages.iter().filter(by_it).filter(|it| fault.nodes().any(|node| node == it.node));
-        let (from_ns, to_ns) = hull(stopped.map(|outage| (outage.from_ns, outage.to_ns)))?;
-        Some((from_ns, to_ns.max(fault.healing_ns)))
-    }
-
-    /// The same faults, except that one that stopped nodes lasts as long as they were down.
-    pub(crate) fn with_true_times(&self) -> Vec<FaultWindow> {
-        let lasted = |fault: &FaultWindow| {
-            let (from_ns, to_ns) = self.down(fault)?;
-            Some(FaultWindow { in_force_ns: fault.in_force_ns.min(from_ns), to_ns, ..fault.clone() })
-        };
-        self.injections.iter().map(|it| lasted(&it.window).unwrap_or_else(|| it.window.clone())).collect()
+        let proved = self.timeline.injections.iter().filter(|fault| fault.proved);
+        proved.map(|fault| (fault, self.timeline.down(fault).unwrap_or((fault.from_ns, fault.to_ns))))
     }
 }
 
@@ -177,7 +157,7 @@ mod tests {
             [(10, 14), (32, 35), (42, 45)].map(|span| faults.listed(span)),
             ["none", "kill n1 n2", "none"]
         );
-        let [kill] = &faults.with_true_times()[..] else { panic!("one fault") };
+        let [kill] = &faults.timeline.lasting()[..] else { panic!("one fault") };
         assert_eq!((kill.in_force_ns, kill.to_ns), (15, 40));
     }
 }

@@ -51,6 +51,9 @@ pub struct Example {
     pub is_caused_by_fault: bool,
     /// What the user can type next, each with its purpose.
     pub commands: Vec<(String, String)>,
+    /// The name of its script in the folder of the run.
+    #[serde(skip)]
+    pub script: Option<String>,
 }
 
 impl Example {
@@ -148,7 +151,8 @@ impl<'j> Examples<'j> {
         explanation.extend(anomaly.alternatives.iter().map(|text| names.in_message(text)));
         let own_plan = self.judged.dir.and_then(|dir| driver::own_plan(dir, anomaly));
         let script = self.judged.dir.and_then(|dir| scripts::command(dir, self.judged.judgement, anomaly));
-        let commands = [("only this", own_plan), ("with curl", script)].into_iter();
+        let (script, with_curl) = script.unzip();
+        let commands = [("only this", own_plan), ("with curl", with_curl)].into_iter();
         Example {
             anomaly: anomaly.name.clone(),
             key: anomaly.key.as_ref().map(ToString::to_string),
@@ -161,6 +165,7 @@ impl<'j> Examples<'j> {
                 }
                 (faults, _) => faults,
             },
+            script,
             requests,
             explanation,
             race: anomaly.race.clone(),

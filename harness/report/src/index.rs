@@ -85,7 +85,7 @@ const known=new Set(rows.map(row=>row.dataset[one.name]));\
 for(const value of [...known].sort())one.add(new Option(value))}\
 const show=()=>{for(const row of rows)row.hidden=!asked.every(one=>!one.value||(one.name?row.dataset[one.name]===one.value:\
 row.textContent.toLowerCase().includes(one.value.toLowerCase())))};\
-for(const one of asked)one.addEventListener('input',show);show()";
+for(const one of asked)one.addEventListener('input',show);addEventListener('pageshow',show)";
 
 /// The page of these runs, in the order given.
 pub fn index_of(runs: &[IndexRow]) -> String {

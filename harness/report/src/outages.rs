@@ -52,6 +52,7 @@ pub(crate) fn table(judged: &Judged<'_>, faults: &[FaultWindow]) -> Markup {
     html! {
         h2 { "Effect of faults on clients" }
         p { (outage.summary) }
+        p.note { "p50 and p99 are those of the operations that succeeded. The slowest may have failed." }
         div.wide {
             table.effect {
                 tr { th { "fault" } @for title in COLUMNS { th { (title) } } }

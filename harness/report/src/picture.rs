@@ -6,10 +6,9 @@
 use std::collections::BTreeSet;
 
 use maud::{Markup, html};
-use ordeal_core::{Anomaly, EventKind, FaultWindow, History, NodeNames, Operation};
+use ordeal_core::{Anomaly, EventKind, FaultWindow, History, NodeNames, Operation, Timeline};
 use serde_json::Value;
 
-use crate::during::Faults;
 use crate::example::{DRAWN_MAX, noted_exchange};
 use crate::format::seconds;
 use crate::layout::wrap;
@@ -92,7 +91,7 @@ impl<'h> Scene<'h> {
         Scene {
             history: judged.history,
             operations: known(judged.history, judged.judgement),
-            faults: Faults::of(judged.history).with_true_times(),
+            faults: Timeline::of(&judged.history.events).lasting(),
             names: format::names(judged.history),
             stamped: is_stamped(judged.history),
             is_whole: (kept.ok, kept.fail) == (all.ok, all.fail),
@@ -255,7 +254,7 @@ fn during<'f>(faults: &'f [FaultWindow], operations: &[Operation<'_>]) -> Vec<&'
 }
 
 fn fault_bar(axis: &Axis, fault: &FaultWindow, names: &NodeNames, y: f64, bottom: f64) -> Markup {
-    let (from, to) = (axis.x(fault.in_force_ns), axis.x(fault.to_ns));
+    let (from, to) = (axis.x(fault.from_ns), axis.x(fault.to_ns));
     let mut words = names.fault(&fault.fault, &fault.installed);
     if axis.times.first().is_some_and(|first| fault.healing_ns < *first) {
         words.insert_str(0, "healing of ");

@@ -13,12 +13,12 @@ pub fn scripts(judgement: &Judgement) -> impl Iterator<Item = (&Anomaly, String,
     with_script.zip(1..).map(|((anomaly, text), number)| (anomaly, format!("race-{number}.sh"), text))
 }
 
-/// The command that runs the script of this anomaly, if it has one.
-pub(crate) fn command(dir: &Path, judgement: &Judgement, anomaly: &Anomaly) -> Option<String> {
+/// The name of this anomaly's script, if it has one, and the command that runs it.
+pub(crate) fn command(dir: &Path, judgement: &Judgement, anomaly: &Anomaly) -> Option<(String, String)> {
     let (_, name, _) = scripts(judgement).find(|(own, ..)| *own == anomaly)?;
     let script = anomaly.script.as_ref()?;
     let mut words = Vec::from_iter(script.variables.iter().map(|name| format!("{}=…", shell_word(name))));
-    words.push(format!("sh {}", shell_word(&dir.join(name).to_string_lossy())));
+    words.push(format!("sh {}", shell_word(&dir.join(&name).to_string_lossy())));
     words.extend(script.argument.as_deref().map(|word| shell_word(word).to_string()));
-    Some(words.join(" "))
+    Some((name, words.join(" ")))
 }

@@ -86,7 +86,7 @@ function historyTable(rows, ops, data, timeline) {
     line.ariaSelected = at === selected;
     line.dataset.at = at;
     line.onclick = () => select(at);
-    line.onkeydown = event => event.key === 'Enter' && select(at);
+    line.addEventListener('keydown', event => event.key === 'Enter' && select(at));
     return line;
   }
 
@@ -129,9 +129,11 @@ function historyTable(rows, ops, data, timeline) {
   fields.outcome.append(...timeline.outcomes.map(name => new Option(name)));
   for (const one of data.anomalies) if (rowsOf(one).length) fields.violation.add(new Option(`${one.id.slice(1)}. ${one.title}`, one.id));
   fields.violation.parentNode.hidden = fields.violation.length === 1;
-  form.oninput = form.onchange = ({target}) => target === fields.violation && chosen() ? choose({violation: target.value}, chosen()) : filter();
+  // Not on `change`, which comes when a field loses the focus, and would replace the row that is being clicked.
+  form.oninput = ({target}) => target === fields.violation && chosen() ? choose({violation: target.value}, chosen()) : filter();
   form.onsubmit = event => event.preventDefault();
-  document.getElementById('clear').onclick = () => choose({}, null);
+  const clear = () => choose({}, null);
+  document.getElementById('clear').onclick = clear;
   earlier.onclick = () => turnTo(start - PAGE);
   later.onclick = () => turnTo(start + PAGE);
   for (const link of document.querySelectorAll('[data-rows], [data-key]')) {
@@ -145,5 +147,5 @@ function historyTable(rows, ops, data, timeline) {
     const row = byInvocation.get(index);
     return row && [row.key && row.key + ':', row.operation, row.request.trim(), row.response && '→ ' + row.response].filter(Boolean).join(' ');
   }
-  return {update, words, select};
+  return {update, words, select, clear};
 }

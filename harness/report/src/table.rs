@@ -14,8 +14,6 @@ pub(crate) fn section(judged: &Judged<'_>, operations: &Operations) -> Markup {
     if listed == 0 {
         return html! {};
     }
-    let has_cited =
-        judged.judgement.findings.iter().flat_map(|it| &it.anomalies).any(|it| !it.events.is_empty());
     html! {
         h2 id="history" { "History" }
         form.tools id="filters" {
@@ -32,9 +30,8 @@ pub(crate) fn section(judged: &Judged<'_>, operations: &Operations) -> Markup {
             @if listed < operations.count() {
                 span id="partial" {
                     "The table and the filter by key have " (ordeal_core::text::thousands(listed)) " of "
-                    (format::count(operations.count(), "operation")) ": "
-                    @if has_cited { "those around the violations" } @else { "the first ones" }
-                    ". For the rest: " code { (command(judged)) }
+                    (format::count(operations.count(), "operation"))
+                    ": those around the violations and the start and end of each fault, or else the first ones. For the rest: " code { (command(judged)) }
                 }
             }
         }

@@ -1,6 +1,6 @@
 //! The effect of each fault: which outages count for it, and the figures of the operations during it.
 
-use ordeal_core::{FaultFigures, FaultWindow};
+use ordeal_core::{FaultFigures, FaultWindow, Timeline};
 
 use super::figures::{Baseline, figures};
 use super::{OpTiming, Span, overlap};
@@ -27,10 +27,12 @@ pub(super) fn is_just_after(span: Span, fault: &FaultWindow, faults: &[&FaultWin
 pub(super) fn by_fault(
     operations: &[OpTiming],
     outages: &[Span],
-    faults: &[&FaultWindow],
+    timeline: &Timeline,
     baseline: &Baseline,
     end_ns: u64,
 ) -> Vec<FaultFigures> {
+    let lasting = timeline.lasting();
+    let faults = &Vec::from_iter(lasting.iter().filter(|fault| !fault.failed));
     let row = |fault: &&FaultWindow| {
         let begins = |ns| operations.partition_point(|seen| seen.from_ns < ns);
         let (from, to) = (begins(fault.from_ns), begins(fault.to_ns));
@@ -52,6 +54,10 @@ pub(super) fn by_fault(
 fn shares(outages: &[Span], fault: &FaultWindow, faults: &[&FaultWindow]) -> (u64, u64) {
     let during = outages.iter().map(|span| overlap(*span, (fault.from_ns, fault.to_ns))).sum();
     let counts = |span: &&Span| is_during(**span, fault) || is_just_after(**span, fault, faults);
-    let after = outages.iter().filter(counts).map(|span| span.1.saturating_sub(span.0.max(fault.to_ns)));
+    // From the start of the next fault, an outage counts for that one.
+    let next_ns =
+        faults.iter().filter(|it| it.to_ns > fault.to_ns).map(|it| it.from_ns).min().unwrap_or(u64::MAX);
+    let after =
+        outages.iter().filter(counts).map(|span| span.1.min(next_ns).saturating_sub(span.0.max(fault.to_ns)));
     (during, after.sum())
 }

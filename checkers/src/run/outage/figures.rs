@@ -94,6 +94,6 @@ pub(super) fn figures<'a>(
         bad_share: (all > 0).then(|| bad as f64 / all as f64),
         latency_ms_p50: latency(50),
         latency_ms_p99: latency(99),
-        latency_ms_max: latency(100),
+        latency_ms_max: operations.iter().map(|seen| seen.to_ns - seen.from_ns).max().map(ms),
     }
 }

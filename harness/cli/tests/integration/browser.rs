@@ -1,5 +1,6 @@
 //! Tests the HTML pages in headless Chromium, controlled by WebDriver.
 
+mod faults;
 mod history;
 mod without_clients;
 
@@ -104,6 +105,13 @@ impl Browser {
         );
     }
 
+    /// Presses and releases each of these keys.
+    fn press(&self, keys: &str) {
+        let stroke = |key: char| ["keyDown", "keyUp"].map(|kind| json!({ "type": kind, "value": key }));
+        let actions = Vec::from_iter(keys.chars().flat_map(stroke));
+        self.post("/actions", &json!({ "actions": [{ "type": "key", "id": "keys", "actions": actions }] }));
+    }
+
     /// Checks that the page has no errors, loaded nothing, and fits its window.
     fn is_in_order(&self) {
         let log = self.post("/se/log", &json!({ "type": "browser" }));
@@ -168,8 +176,7 @@ fn a_violation_is_drawn_and_found_on_the_time_axis() {
     assert!(dragged.0 > whole.0 && dragged.1 < whole.1, "{dragged:?} of {whole:?}");
     browser.ask("document.querySelector('#axis').focus()");
     let press = |key: &str| {
-        let keys = json!([{ "type": "keyDown", "value": key }, { "type": "keyUp", "value": key }]);
-        browser.post("/actions", &json!({ "actions": [{ "type": "key", "id": "keys", "actions": keys }] }));
+        browser.press(key);
         browser.view()
     };
     // WebDriver's code for the right arrow key.
@@ -250,6 +257,10 @@ fn an_empty_history_and_the_list_of_runs_are_displayed() {
     browser.ask(choose);
     let valid = browser.ask(rows).as_u64().unwrap();
     assert!(0 < valid && valid < all, "{valid} of {all}");
+    browser.ask("document.querySelector('tbody tr:not([hidden]) a').click()");
+    browser.wait_for("location.pathname.endsWith('report.html')");
+    browser.post("/back", &json!({}));
+    browser.wait_for(&format!("(() => {{ {rows} }})() === {valid}"));
     let broken =
         "return [...document.querySelectorAll('a')].filter(link => !link.getAttribute('href')).length";
     assert_eq!(browser.ask(broken), 0);

@@ -9,7 +9,6 @@ use ordeal_core::{
 };
 
 use super::row::{Content, Row};
-use crate::during::Faults;
 use crate::fields::abridged;
 use crate::format;
 
@@ -37,7 +36,7 @@ impl Harness {
         let began = |phase: Phase| timeline.phases.began(phase).map(|(time_ns, _)| time_ns);
         Harness {
             names: format::names(history),
-            faults: indices.zip(Faults::of(history).with_true_times()).collect(),
+            faults: indices.zip(timeline.lasting()).collect(),
             final_from_ns: began(Phase::Settle).or_else(|| began(Phase::FinalReads)),
             exited: HashSet::new(),
         }

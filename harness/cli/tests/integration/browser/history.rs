@@ -94,3 +94,36 @@ fn the_history_is_filtered_with_the_timeline_and_linked_from_violations() {
     assert_eq!(column(&browser, ".blamed", EVENT), json!(["#38002 #38003"]));
     browser.is_in_order();
 }
+
+#[test]
+#[ignore = "long"]
+fn the_history_follows_the_keyboard_and_the_mouse() {
+    let dir = Folder::new();
+    let browser = Browser::start(1280, false);
+    open(&browser, &dir, 200, 151);
+    let selected = || column(&browser, "[aria-selected=true]", EVENT);
+    browser.ask("document.querySelector('#rows tbody tr').focus()");
+    // WebDriver's codes for Tab and Enter.
+    browser.press("\u{e004}\u{e007}");
+    assert_eq!(selected(), json!(["#2 #3"]));
+
+    browser.ask("document.forms.filters.client.focus()");
+    browser.press("2");
+    browser.drag("#rows tbody tr", &[(20, 5)], true);
+    assert_eq!(selected(), json!(["#4 #5"]));
+
+    browser.ask("document.querySelector('[data-anomaly]').click()");
+    assert_eq!(browser.ask("return document.forms.filters.client.value"), "");
+    let near = browser.view();
+    browser.wait_for("history.state?.view[0] > 0");
+    browser.post("/refresh", &json!({}));
+    browser.wait_for(AXIS_IS_THERE);
+    assert_eq!(browser.view(), near);
+
+    browser.drag("#axis", &[(600, 42)], false);
+    let click = ["pointerDown", "pointerUp"].map(|kind| json!({ "type": kind, "button": 0 }));
+    let twice = [click.clone(), click].concat();
+    browser.post("/actions", &json!({ "actions": [{ "type": "pointer", "id": "mouse", "actions": twice }] }));
+    assert_eq!(browser.view().0, 0.0);
+    browser.is_in_order();
+}
