@@ -38,8 +38,8 @@ const COMMON_OF_RUN: &str =
 const TOPICS: [(&str, &str); 5] = [
     ("System", "target url bug nodes join regions binary read-mode option ready-timeout latency topology"),
     ("Load", "load requests for warmup rate concurrency keys op-timeout"),
-    ("Faults", "faults prepare disk clock-monotonic upgrade roll-back crash single-crash io-errors"),
-    ("Verdict", "promise consistency-models max-outage availability check known expect"),
+    ("Faults", "faults stages prepare disk clock-monotonic upgrade roll-back crash single-crash io-errors"),
+    ("Verdict", "promise consistency-models max-outage availability check known expect stop-at-violation"),
     ("Output", "out json junit markdown pcap keep-data"),
 ];
 

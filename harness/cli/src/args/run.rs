@@ -39,7 +39,7 @@ pub(crate) struct RunArgs {
     /// addresses; the exit code is the verdict. It can use `ordeal inject` and `ordeal heal`
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["workload", "availability", "rate", "concurrency", "keys", "max_outage", "warmup"])]
     pub(crate) load: Option<String>,
-    /// Race the writes of this OpenAPI document, as a file or a URL of the service, or those of this `.http` file or folder.
+    /// Race the writes of this OpenAPI document, `.http` file or folder. A document may be a URL of the service.
     /// The results must be those of one request at a time. A file with only a login applies to all; may be repeated
     #[arg(long, value_name = "PATH", conflicts_with_all = ["workload", "load"])]
     pub(crate) requests: Vec<PathBuf>,

@@ -7,7 +7,9 @@ use serde_json::Value;
 
 use super::node::Node;
 use super::outcome::Skip;
-use super::words::{is_address, is_base64, is_exclusive, is_id, is_name, is_quantity, is_reference, words};
+use super::words::{
+    is_address, is_base64, is_exclusive, is_id, is_name, is_quantity, is_reference, is_request_id,
+};
 use crate::requests::file::template::{Part, Template, pattern};
 
 const DEPTH_MAX: usize = 5;
@@ -40,7 +42,7 @@ pub(super) struct Recipe<'d> {
     pub(super) optional: Vec<&'d str>,
     /// The fields at the top that name the object itself or its version, with their values.
     pub(super) own: Vec<(&'d str, Part)>,
-    /// Which value of an `enum` below the top is taken, in place of its default.
+    /// Which value of an `enum` is taken, in place of its default.
     pub(super) choice: Option<usize>,
     pub(super) uses_examples: bool,
 }
@@ -117,8 +119,7 @@ impl Filler<'_> {
         if let Some((_, own)) = self.recipe.own.iter().find(|(field, _)| *field == name && depth <= 2) {
             return Ok(typed(own.clone()));
         }
-        let chosen =
-            self.recipe.choice.filter(|_| depth > 1).map_or(&Value::Null, |at| &schema.get("enum")[at]);
+        let chosen = self.recipe.choice.map_or(&Value::Null, |at| &schema.get("enum")[at]);
         let default = if schema.get("enum").is_array() { schema.get("default") } else { &Value::Null };
         let listed = [schema.get("const"), chosen, default, &schema.get("enum")[0]]
             .into_iter()
@@ -158,7 +159,7 @@ impl Filler<'_> {
             _ if *uses_examples && is_harmless && !is_unique => return literal(example),
             // Any constant could be the name of an existing record, which the service may then overwrite.
             (_, Purpose::Create) => vec![Part::Key],
-            _ if words(name).contains(&"idempotency".to_owned()) => vec![Part::RequestId],
+            _ if is_request_id(name) => vec![Part::RequestId],
             (_, Purpose::Edit) if is_unique && !optional.contains(&name) => vec![Part::Key],
             _ if is_unique => vec![Part::Key, text("b")],
             _ if schema.get("maxLength").as_u64().is_some_and(|it| it < KEYED_CHARS) => {

@@ -20,8 +20,8 @@ use crate::requests::file::template::{Part, Place, Template};
 /// The most optional fields that are tried for an edit, and for another write.
 const EDITED_FIELDS_MAX: usize = 8;
 const OTHER_FIELDS_MAX: usize = 4;
-/// The positions in a nested `enum` that are tried. The first is usually the initial state.
-const CHOICES: [usize; 3] = [1, 2, 3];
+/// The most values of an `enum` that are tried.
+const CHOICES_MAX: usize = 4;
 
 #[derive(Clone)]
 pub(super) struct Candidate<'d> {
@@ -95,12 +95,19 @@ impl<'d> Candidates<'_, 'd> {
         };
         let is_conditional =
             operation.parameters.iter().any(|it| it.text("name").eq_ignore_ascii_case("if-match"));
-        let replaces = operation.method == "PUT" && operation.shape == self.resource.shape;
-        if is_conditional && replaces && shown.is_some_and(|it| it.etag.is_some()) {
-            for step in writes.iter_mut().flat_map(|it| &mut it.alternatives) {
-                step.headers
-                    .push(("If-Match".to_owned(), vec![read.answer(Place::Header("ETag".to_owned()))]));
+        let is_edit = ["PUT", "PATCH"].contains(&operation.method) && operation.shape == self.resource.shape;
+        if is_conditional && is_edit && shown.is_some_and(|it| it.etag.is_some()) {
+            // Without a condition, the last `PUT` rightly wins, but a `PATCH` must keep the other fields.
+            let plain = if operation.method == "PUT" { Vec::new() } else { writes.clone() };
+            for write in &mut writes {
+                let name = self.names.fresh(&[&write.alternatives[0].name, "if-match"]);
+                for step in &mut write.alternatives {
+                    step.name.clone_from(&name);
+                    step.headers
+                        .push(("If-Match".to_owned(), vec![read.answer(Place::Header("ETag".to_owned()))]));
+                }
             }
+            writes.extend(plain);
         }
         writes
     }
@@ -148,14 +155,15 @@ impl<'d> Candidates<'_, 'd> {
         });
         fields.truncate(if is_edit { EDITED_FIELDS_MAX } else { OTHER_FIELDS_MAX });
         let required = Vec::from_iter(schema.fields().into_iter().filter(|(name, _)| schema.requires(name)));
-        let has_choice = |it: &Node<'_>| {
-            it.fields().iter().any(|(name, own)| it.requires(name) && own.get("enum").is_array())
-        };
+        let nested =
+            required.iter().flat_map(|(_, it)| it.fields().into_iter().filter(|(name, _)| it.requires(name)));
+        let values = |(_, it): (&str, Node<'_>)| it.get("enum").as_array().map_or(0, Vec::len);
+        let choices = required.iter().cloned().chain(nested).map(values).max().unwrap_or(0).min(CHOICES_MAX);
         let single = fields.iter().map(|(name, _)| Recipe { optional: vec![name], ..plain.clone() });
         if is_edit && !fields.is_empty() {
             single.collect()
-        } else if required.iter().any(|(_, it)| has_choice(it)) {
-            CHOICES.map(|at| Recipe { choice: Some(at), ..plain.clone() }).into()
+        } else if choices > 1 {
+            (0..choices).map(|at| Recipe { choice: Some(at), ..plain.clone() }).collect()
         } else if required.is_empty() && fields.len() > 1 {
             // The document may have forgotten `required`.
             let all = Recipe { optional: fields.iter().map(|(name, _)| *name).collect(), ..plain.clone() };

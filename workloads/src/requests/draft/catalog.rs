@@ -149,6 +149,16 @@ impl<'d> Catalog<'d> {
             .collect()
     }
 
+    /// Those of its writes that are a verb, as in `POST /orders/{id}/checkout`, and create nothing.
+    pub(super) fn actions(&self, resource: &Resource<'d>) -> Vec<&'d Operation<'d>> {
+        let mut writes = self.writes(resource);
+        writes.retain(|it| {
+            it.method == "POST" && it.shape.split_last().is_some_and(|(_, place)| place == resource.shape)
+        });
+        writes.retain(|write| !self.resources.iter().any(|it| it.is_created_by(write)));
+        writes
+    }
+
     /// The field in which a write outside an object names it, as `names` does in `POST /limits/increment`. It must be
     /// required, unless the write only creates another object.
     pub(super) fn field_in(&self, write: &Operation<'d>, resource: &Resource<'d>) -> Option<&'d str> {

@@ -24,7 +24,7 @@ use std::{fs, io};
 use serde_json::Value;
 
 use self::candidates::Candidates;
-use self::catalog::{Catalog, Resource};
+use self::catalog::{Catalog, Resource, collection, owner};
 use self::document::Operation;
 use self::objects::Objects;
 pub use self::outcome::{DraftError, Outcome, Skip, Write, share};
@@ -38,6 +38,8 @@ use super::live::probe::Probe;
 
 /// An object with more writes gets several files, because pairs grow with the square of their number.
 const WRITES_PER_FILE_MAX: usize = 7;
+/// The most actions of a parent that race with the writes of its child.
+const PARENT_ACTIONS_MAX: usize = 2;
 
 /// The file beside the drafts that has all writes.
 pub(super) const WRITES: &str = "writes.json";
@@ -168,7 +170,19 @@ fn try_object<'d>(
     let _ = sender.send(&mut scouts[1], &trial.reads[0].step);
     let writes =
         catalog.writes(resource).into_iter().flat_map(|it| candidates.writes(it, &trial.reads[0].step));
-    let writes = writes.collect();
+    let mut writes = Vec::from_iter(writes);
+    // An action may close the parent, as a checkout closes an order to changes of its lines.
+    let Candidates { names, .. } = candidates;
+    let parent =
+        catalog.resource(owner(collection(resource.shape))).and_then(|it| Some((it, objects.make(it)?)));
+    if let Some((resource, parent)) = parent.filter(|(_, it)| object.setups.starts_with(&it.setups)) {
+        let mut actions = catalog.actions(resource);
+        actions.retain(|it| objects.outcomes[it.index] == Outcome::Drafted);
+        let mut candidates = Candidates { names, objects, resource, object: &parent };
+        let first_forms =
+            actions.iter().filter_map(|it| candidates.writes(it, &trial.reads[0].step).into_iter().next());
+        writes.extend(first_forms.take(PARENT_ACTIONS_MAX));
+    }
     let tried = trial.run(&mut objects.sender, writes);
     Ok((trial, tried))
 }

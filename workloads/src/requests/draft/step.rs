@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use ordeal_core::text::cut;
 
 use super::document::Operation;
+use super::words::is_request_id;
 use crate::requests::file::Kind;
 use crate::requests::file::template::{Part, Place, Reference, Template};
 
@@ -37,8 +38,9 @@ impl Step {
         if let Some((media_type, _)) = operation.body.as_ref().filter(|_| !body.is_empty()) {
             headers.push(("Content-Type".to_owned(), vec![Part::Text((*media_type).to_owned())]));
         }
-        let mut names = operation.parameters.iter().map(|it| it.text("name"));
-        if let Some(header) = names.find(|it| it.eq_ignore_ascii_case("idempotency-key")) {
+        let mut names =
+            operation.parameters.iter().filter(|it| it.text("in") == "header").map(|it| it.text("name"));
+        if let Some(header) = names.find(|it| is_request_id(it)) {
             headers.push((
                 header.to_owned(),
                 vec![if kind == Kind::Write { Part::RequestId } else { Part::Key }],

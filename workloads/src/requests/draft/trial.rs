@@ -179,10 +179,11 @@ impl<'d> Trial<'d> {
     }
 }
 
-/// Whether enough forms of its operation work already.
+/// Whether its operation works with enough bodies already, and with the same headers.
 fn is_superfluous(write: &Candidate<'_>, tried: &[Tried<'_>]) -> bool {
     let kept = tried.iter().filter(|it| it.outcome == Outcome::Drafted);
-    let kept = kept.filter(|it| it.step.operation == write.alternatives[0].operation);
+    let form = |step: &Step| (step.operation, step.headers.len());
+    let kept = kept.filter(|it| form(&it.step) == form(&write.alternatives[0]));
     let count = |is_map| kept.clone().filter(|it| it.candidate.is_map == is_map).count();
     (write.is_map.is_some() && count(write.is_map) == FIELDS_KEPT_MAX) || (write.is_spare && count(None) > 0)
 }

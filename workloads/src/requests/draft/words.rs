@@ -13,12 +13,12 @@ const ADDRESS: &str =
 const ADDRESS_FORMATS: [&str; 8] = ["uri", "url", "iri", "email", "idn-email", "hostname", "ipv4", "ipv6"];
 const GUARDED: &str = "assignee private visibility visible public";
 const ID: &str = "id uuid guid pk";
-/// A number with such a name is an id too.
+/// A number with such a name is an id too, or a place that another object must leave.
 const REFERENCE: &str =
-    "parent index number from to source target destination assignee author sender recipient";
+    "parent index number from to source target destination assignee author sender recipient position rank";
 /// Any other number may be an id.
 const QUANTITY: &str = "amount count quantity qty total sum balance price cost credit stock limit max min maximum minimum \
-    size length width height weight depth priority sort position rank score rating percent percentage rate ratio second \
+    size length width height weight depth priority sort score rating percent percentage rate ratio second \
     minute hour day month year ms time timeout duration delay interval ttl age retry slot capacity point offset value \
     delta increment rollout dimension seat vote unit cent fee discount threshold estimate progress concurrency";
 /// An action with such a word may change more than the objects that it names.
@@ -93,6 +93,10 @@ pub(super) fn is_base64(field: &str, schema: &Node<'_>) -> bool {
 pub(super) fn is_name(field: &str) -> bool {
     ["title", "slug", "key", "tag", "code", "username", "value"].contains(&field)
         || ends_with_word(field, "name")
+}
+
+pub(super) fn is_request_id(name: &str) -> bool {
+    has_word(name, "idempotency idempotence")
 }
 
 pub(super) fn is_version(field: &str) -> bool {

@@ -52,6 +52,9 @@ impl Shop {
         let id = format!("id{:06}", self.writes.len());
         if method == "POST" && matches!(steps, [] | [_, "lines"]) {
             self.records.insert(id.clone(), json!({ "id": id, "state": "new", "archived": false }));
+            if let [order, _] = steps {
+                self.records.get_mut(*order).unwrap()["has_lines"] = true.into();
+            }
             return (201, self.records[&id].clone());
         }
         let payments = format!("{}/payments", steps[0]);
@@ -153,7 +156,7 @@ fn a_write_is_drafted_if_it_needs_others_first_or_shows_late_or_elsewhere() {
     let folder = Folder::with(&[("login.http", LOGIN), ("orders.yaml", include_str!("orders.yaml"))]);
     let printed =
         folder.call(&format!("target check --requests orders.yaml --requests login.http --url {url}"));
-    let printed = printed.exits(0).begins("7 of 10 writes drafted");
+    let printed = printed.exits(0).begins("8 of 10 writes drafted");
     let drafts = printed.stdout.rsplit(' ').nth(4).unwrap();
     let [orders, lines] = ["orders", "lines"].map(|it| folder.read(&format!("{drafts}/{it}.http")));
     for name in ["post-archive", "post-charge", "post-deliver", "get-payments"] {

@@ -35,7 +35,7 @@ fn a_folder_has_one_verdict_in_which_each_pair_has_the_name_of_its_file() {
     assert!(folder.read("run/report.html").contains("<td>loading.http</td>"));
     assert!(!folder.read("run/history.jsonl").contains("correct-horse"));
 
-    beside(&folder, "", "ordeal run --again run --for 1s --out gone").exits(0);
+    beside(&folder, "plain", "ordeal run --again run --for 1s --out gone").exits(0);
     assert!(!folder.read("gone/history.jsonl").contains(r#""f":"loading/"#));
     std::fs::remove_dir_all(folder.path("api")).unwrap();
     folder.call("check run").exits(1);
@@ -52,7 +52,7 @@ fn a_file_accepts_only_its_own_race_and_one_that_is_undecided_decides_for_all() 
         "api/idle.http",
         folder.read("api/loading.http") + "### peek\nPOST /cards/{{card.response.body.$.id}}\n",
     );
-    beside(&folder, "", &run).exits(3).prints("idle.http: `idle/peek` had no effect");
+    beside(&folder, "plain", &run).exits(3).prints("idle.http: `idle/peek` had no effect");
 }
 
 #[test]
@@ -74,7 +74,8 @@ fn mistakes_in_a_folder_are_named_before_any_request() {
 #[test]
 fn a_document_is_drafted_and_raced_and_a_draft_that_fails_leaves_the_others_decided() {
     let folder = folder();
-    let printed = beside(&folder, "", &format!("ordeal run {DOCUMENT} {URL} --keys 100 --out run")).exits(0);
+    let printed =
+        beside(&folder, "plain", &format!("ordeal run {DOCUMENT} {URL} --keys 100 --out run")).exits(0);
     let printed = printed.logs("may send mail").prints("the draft vouchers.http (");
     let first_row = printed.stdout.lines().find(|line| line.starts_with("  ")).unwrap();
     assert_eq!(first_row, "  coverage    2 of 5 writes raced, apart from 1 about access or other hosts");
@@ -82,7 +83,7 @@ fn a_document_is_drafted_and_raced_and_a_draft_that_fails_leaves_the_others_deci
 
     // A kept draft is a file of the user.
     let kept = format!("ordeal run --requests run/requests --requests api/login.http {URL}");
-    beside(&folder, "", &kept).exits(2).logs("vouchers.http:");
+    beside(&folder, "plain", &kept).exits(2).logs("vouchers.http:");
 }
 
 #[test]
@@ -92,7 +93,7 @@ fn the_run_of_a_document_can_be_interrupted() {
          until grep -q 'warm-up' progress; do kill -0 $run || exit 7; sleep 0.1; done
          kill -TERM $run; wait $run"
     );
-    beside(&folder(), "", &script).exits(3).prints("interrupted");
+    beside(&folder(), "plain", &script).exits(3).prints("interrupted");
 }
 
 #[test]
