@@ -25,7 +25,7 @@ use serde_json::Value;
 use self::answer::recorded_body;
 use self::api::Api;
 pub use self::file::FileError;
-pub use self::file::objects::is_document;
+pub use self::file::paths::is_document;
 use self::file::{Kind, Request};
 pub use self::judge::NAME;
 pub(crate) use self::judge::RULES;

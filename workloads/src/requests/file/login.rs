@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use super::input::{FileError, Text};
 use super::model::{Kind, Request, RequestFile};
-use super::objects::texts;
+use super::paths::texts;
 use super::syntax::Source;
 
 /// These make a login a complete file of requests, and get its headers.

@@ -10,6 +10,7 @@ pub(super) mod limit;
 pub(super) mod login;
 mod model;
 pub(super) mod objects;
+pub(super) mod paths;
 mod shell;
 mod syntax;
 pub(super) mod template;
