@@ -146,7 +146,7 @@ impl Filler<'_> {
     }
 
     fn string(&self, schema: &Node<'_>, name: &str, names_object: bool) -> Template {
-        let Recipe { purpose, optional, uses_examples, .. } = self.recipe;
+        let Recipe { purpose, optional, uses_examples, choice, .. } = self.recipe;
         let is_unique = names_object || is_name(name) || is_reference(name);
         let example = schema.example();
         let is_harmless =
@@ -161,6 +161,7 @@ impl Filler<'_> {
             (_, Purpose::Create) => vec![Part::Key],
             _ if is_request_id(name) => vec![Part::RequestId],
             (_, Purpose::Edit) if is_unique && !optional.contains(&name) => vec![Part::Key],
+            _ if is_id(name) && *choice == Some(1) => vec![Part::Key, text("b"), Part::N],
             _ if is_unique => vec![Part::Key, text("b")],
             _ if schema.get("maxLength").as_u64().is_some_and(|it| it < KEYED_CHARS) => {
                 vec![text("t"), Part::N]

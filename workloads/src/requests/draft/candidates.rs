@@ -11,9 +11,7 @@ use super::node::Node;
 use super::objects::{Object, Objects, RANDOM_ID_CHARS_MIN, scalars};
 use super::outcome::Outcome;
 use super::step::{Names, Step};
-use super::words::{
-    forbidden, is_address, is_id, is_name, is_plain, is_sweeping, is_version, noun, optional,
-};
+use super::words::{is_guarded, is_id, is_name, is_plain, is_sweeping, is_version, noun, optional};
 use crate::requests::file::Kind;
 use crate::requests::file::template::{Part, Place, Template};
 
@@ -118,9 +116,7 @@ impl<'d> Candidates<'_, 'd> {
         schema: &Node<'_>,
         shown: &Value,
     ) -> Vec<Candidate<'d>> {
-        let is_free = |name: &str| {
-            !is_name(name) && !is_id(name) && !is_address(name, schema) && forbidden(name).is_none()
-        };
+        let is_free = |name: &str| !is_name(name) && !is_id(name) && !is_guarded(name, schema);
         let fields =
             shown.as_object().into_iter().flatten().filter(|(name, _)| is_plain(name) && is_free(name));
         let fields = fields.filter(|(_, old)| old.is_null() || old.is_string() || old.is_boolean());
@@ -157,7 +153,16 @@ impl<'d> Candidates<'_, 'd> {
         let required = Vec::from_iter(schema.fields().into_iter().filter(|(name, _)| schema.requires(name)));
         let nested =
             required.iter().flat_map(|(_, it)| it.fields().into_iter().filter(|(name, _)| it.requires(name)));
-        let values = |(_, it): (&str, Node<'_>)| it.get("enum").as_array().map_or(0, Vec::len);
+        // Two requests may have the same id of their own, such as that of a transaction, or different ones.
+        let is_own_id = |name: &str, it: &Node<'_>| {
+            plain.purpose == Purpose::Act
+                && it.kind() == "string"
+                && is_id(name)
+                && !self.objects.catalog.nouns.contains_key(&noun(name))
+        };
+        let values = |(name, it): (&str, Node<'_>)| {
+            it.get("enum").as_array().map_or(if is_own_id(name, &it) { 2 } else { 0 }, Vec::len)
+        };
         let choices = required.iter().cloned().chain(nested).map(values).max().unwrap_or(0).min(CHOICES_MAX);
         let single = fields.iter().map(|(name, _)| Recipe { optional: vec![name], ..plain.clone() });
         if is_edit && !fields.is_empty() {

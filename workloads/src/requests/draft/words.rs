@@ -24,7 +24,7 @@ const QUANTITY: &str = "amount count quantity qty total sum balance price cost c
 /// An action with such a word may change more than the objects that it names.
 const SWEEPING: &str = "all except other purge prune clear cleanup truncate wipe replace reorder keep retain";
 /// What one object gains by such a word, another may lose.
-const EXCLUSIVE: &str = "activate active default primary current promote";
+const EXCLUSIVE: &str = "activate active default primary current promote featured pinned selected main";
 
 /// A word in lower case and in the singular.
 pub(super) fn stem(word: &str) -> String {
@@ -130,9 +130,13 @@ pub(super) fn is_address(field: &str, schema: &Node<'_>) -> bool {
     ends_with_word(field, ADDRESS) || ADDRESS_FORMATS.contains(&schema.text("format"))
 }
 
+/// Whether a field is only sent if it is required.
+pub(super) fn is_guarded(field: &str, schema: &Node<'_>) -> bool {
+    field == "id" || has_word(field, GUARDED) || forbidden(field).is_some() || is_address(field, schema)
+}
+
 /// The optional fields of a schema that may be filled in.
 pub(super) fn optional<'d>(schema: &Node<'d>) -> Vec<(&'d str, Node<'d>)> {
-    let is_guarded = |name: &str| name == "id" || has_word(name, GUARDED) || forbidden(name).is_some();
     let fields = schema.fields().into_iter();
-    fields.filter(|(name, it)| !schema.requires(name) && !is_guarded(name) && !is_address(name, it)).collect()
+    fields.filter(|(name, it)| !schema.requires(name) && !is_guarded(name, it)).collect()
 }

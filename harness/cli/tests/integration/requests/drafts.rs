@@ -72,6 +72,10 @@ impl Shop {
                 self.records.insert(format!("{}/queued", steps[0]), Value::Null).map_or(202, |_| 409)
             }
             (_, ["charge"], _) => self.records.insert(payments, Value::Null).map_or(200, |_| 409),
+            (_, ["book"], _) => {
+                order["booked"] = body.clone();
+                200
+            }
             ("PATCH", ["lines", line], _) => {
                 self.records.get_mut(*line).unwrap()["sku"] = body["sku"].clone();
                 order["skus"] = body["sku"].clone();
@@ -156,15 +160,22 @@ fn a_write_is_drafted_if_it_needs_others_first_or_shows_late_or_elsewhere() {
     let folder = Folder::with(&[("login.http", LOGIN), ("orders.yaml", include_str!("orders.yaml"))]);
     let printed =
         folder.call(&format!("target check --requests orders.yaml --requests login.http --url {url}"));
-    let printed = printed.exits(0).begins("8 of 10 writes drafted");
+    let printed = printed.exits(0).begins("9 of 11 writes drafted");
     let drafts = printed.stdout.rsplit(' ').nth(4).unwrap();
     let [orders, lines] = ["orders", "lines"].map(|it| folder.read(&format!("{drafts}/{it}.http")));
     for name in ["post-archive", "post-charge", "post-deliver", "get-payments"] {
         assert!(orders.contains(&format!("### {name}\n")), "{orders}");
     }
     assert!(lines.contains("### get-orders\n") && lines.contains("{{key}}t{{n}}"), "{lines}");
+    for form in [r#""debit", "transaction_id": "{{key}}b""#, r#""credit", "transaction_id": "{{key}}b{{n}}""#]
+    {
+        assert!(orders.contains(form) && orders.contains("X-Idempotency-Key: "), "{orders}");
+    }
+    assert!(lines.contains("### post-archive\n"), "an action of the parent: {lines}");
     assert!(!lines.contains("@once"), "each key has its own order: {lines}");
-    assert!(shop.lock().unwrap().writes.iter().all(|it| !it.contains("activate")));
+    assert!(
+        shop.lock().unwrap().writes.iter().all(|it| !it.contains("activate") && !it.contains("position"))
+    );
 }
 
 #[test]

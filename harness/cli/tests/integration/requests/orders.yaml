@@ -10,6 +10,15 @@ paths:
   /orders/{order}/deliver: { post: {} }
   /orders/{order}/pay: { post: {} }
   /orders/{order}/ship: { post: {} }
+  /orders/{order}/book:
+    post:
+      parameters: [{ name: X-Idempotency-Key, in: header }]
+      requestBody:
+        content:
+          application/json:
+            schema:
+              required: [side, transaction_id]
+              properties: { side: { enum: [debit, credit] }, transaction_id: { type: string }, position: { type: integer } }
   /orders/{order}/payments: { get: {} }
   /orders/{order}/lines: { post: {} }
   /orders/{order}/lines/{line}:
