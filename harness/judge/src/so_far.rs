@@ -90,7 +90,7 @@ fn read_so_far(
         anomalies.retain(|it| *verdict == Verdict::Invalid && is_final(it) && !shown.contains(&name_of(it)));
     }
     for unserved in judgement.findings.iter().filter(|it| ends_warm_up && it.run.never_served.is_some()) {
-        config.progress.warn(unserved.summary.clone());
+        config.progress.warn(&unserved.summary);
     }
     let has_news = judgement.findings.iter().any(|finding| !finding.anomalies.is_empty());
     Ok(has_news.then(|| explain(dir, plan.clone(), &checkers, file, judgement)))

@@ -40,7 +40,7 @@ pub(crate) async fn watch(journal: Journal, dir: RunDir, nodes: Vec<String>, pro
                 let before = known.insert((place, log), bytes).unwrap_or(0);
                 if (before..bytes).contains(&READ_BYTES) {
                     let (mib, seconds) = (READ_BYTES >> 20, time / 1_000_000_000);
-                    progress.warn(format!(
+                    progress.warn(&format!(
                         "{node} has written over {mib} MiB to {log} in {seconds} s; lower its log level"
                     ));
                 }

@@ -107,7 +107,7 @@ impl Progress {
     }
 
     /// Adds a warning for the display.
-    pub fn warn(&self, text: String) {
+    pub fn warn(&self, text: &str) {
         self.tell(format!("warning: {text}"));
     }
 

@@ -81,7 +81,7 @@ impl LocalCluster {
     pub(super) fn warn(&self, text: &str) {
         tracing::warn!("{text}");
         lock(&self.warnings).push(text.to_owned());
-        self.progress.warn(text.to_owned());
+        self.progress.warn(text);
         self.note("warning", text.into());
     }
 

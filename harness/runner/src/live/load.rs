@@ -274,7 +274,7 @@ impl LiveCluster {
         if let Some(rate) = adaptation.rate {
             self.source.set_rate(rate.into());
         }
-        self.config.progress.warn(adaptation.to_string());
+        self.config.progress.warn(&adaptation.to_string());
         Ok(self.journal.record(adaptation.at(self.journal.now())).await?)
     }
 

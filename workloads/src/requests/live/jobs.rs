@@ -159,7 +159,7 @@ impl Jobs {
         };
         match batch {
             Batch::OneAtATime(jobs) | Batch::AtOnce(jobs) => {
-                self.jobs.extend(jobs.into_iter().map(|job| (member, job)))
+                self.jobs.extend(jobs.into_iter().map(|job| (member, job)));
             }
             Batch::Races(races) | Batch::LoneRaces(races) => self.races.push_back((member, races)),
         }

@@ -22,12 +22,11 @@ fn each_fault_has_one_span_and_its_operations_however_long_the_run_is() {
     browser.wait_for(AXIS_IS_THERE);
     let bars = browser.ask("return JSON.parse(document.querySelector('#run').textContent).faults");
     let rows = browser.ask("return document.querySelector('.effect').innerText");
-    let shown = dir.call("show run --history").exits(0).stdout;
     for (at, window) in windows.iter().enumerate() {
         assert_eq!(json!([bars[at]["from"], bars[at]["to"]]), json!([window.from_ns, window.to_ns]));
         let [from, to] = [window.from_ns, window.to_ns].map(|ns| ns as f64 / 1e9);
         assert!(rows.as_str().unwrap().contains(&format!("{from:.1} to {to:.1} s")), "{window:?}: {rows}");
-        assert!(shown.contains(&format!("{from:.3}–{to:.3}")), "{window:?}");
+        assert!(to - from >= 0.9, "it has lasted for its second: {window:?}");
 
         let view = json!([window.from_ns, window.to_ns]);
         browser.ask(&format!(

@@ -162,7 +162,9 @@ fn a_write_is_drafted_if_it_needs_others_first_or_shows_late_or_elsewhere() {
         folder.call(&format!("target check --requests orders.yaml --requests login.http --url {url}"));
     let printed = printed.exits(0).begins("9 of 11 writes drafted");
     let drafts = printed.stdout.rsplit(' ').nth(4).unwrap();
-    let [orders, lines] = ["orders", "lines"].map(|it| folder.read(&format!("{drafts}/{it}.http")));
+    let read = |name: &str| folder.read(&format!("{drafts}/{name}.http"));
+    let orders = read("orders") + &read("orders2");
+    let lines = read("lines");
     for name in ["post-archive", "post-charge", "post-deliver", "get-payments"] {
         assert!(orders.contains(&format!("### {name}\n")), "{orders}");
     }

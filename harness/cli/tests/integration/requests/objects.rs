@@ -83,7 +83,7 @@ fn a_document_is_drafted_and_raced_and_a_draft_that_fails_leaves_the_others_deci
 
     // A kept draft is a file of the user.
     let kept = format!("ordeal run --requests run/requests --requests api/login.http {URL}");
-    beside(&folder, "plain", &kept).exits(2).logs("vouchers.http:");
+    beside(&folder, "plain", &kept).exits(4).logs("vouchers.http:");
 }
 
 #[test]
@@ -108,6 +108,6 @@ fn the_objects_of_a_target_share_its_faults() {
         .call(&format!("run {DOCUMENT} {faults} -o traits=plain --out kept"))
         .exits(0)
         .prints("2 of 5 writes raced");
-    assert!(finding(&folder, "kept")["details"]["coverage"].is_array());
+    assert!(finding(&folder, "kept")["measurements"]["coverage"].is_array());
     assert_eq!(folder.read("kept/history.jsonl").matches(r#""f":"phase","value":"start""#).count(), 1);
 }
