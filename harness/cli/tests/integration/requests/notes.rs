@@ -28,14 +28,16 @@ fn beside(folder: &Folder, traits: &str, script: &str) -> Printed {
     Printed::of(shell.current_dir(folder.root()))
 }
 
+/// Runs the script with four tries. Its own number depends on how often the race has recurred.
+const FEW_TRIES: &str = "sed -i '/^for try/s/seq [0-9]*/seq 4/' run/race-1.sh; sh run/race-1.sh";
+
 /// The script must show the race, and end with this code on the service without it.
 fn check_script(requests: &str, traits: &str, code_when_fixed: i32) {
     let folder = folder(requests);
     beside(&folder, &format!("{traits},racy"), "$audit; [ $? = 1 ] || exit 8; sh run/race-1.sh")
         .exits(1)
         .prints("At once, in try");
-    folder.replace("run/race-1.sh", "seq 50", "seq 4");
-    beside(&folder, traits, "sh run/race-1.sh").exits(code_when_fixed);
+    beside(&folder, traits, FEW_TRIES).exits(code_when_fixed);
 }
 
 #[test]
@@ -115,7 +117,7 @@ fn the_script_sends_tokens_as_the_run_did() {
 #[test]
 #[ignore = "long"]
 fn a_script_that_cannot_see_the_race_never_says_that_it_is_gone() {
-    let script = "$audit; [ $? = 1 ] || exit 8; sed -i 's/seq 50/seq 4/' run/race-1.sh; sh run/race-1.sh";
+    let script = &format!("$audit; [ $? = 1 ] || exit 8; {FEW_TRIES}");
     beside(&folder(NOTES), "by-id,racy", script).exits(3).prints("cannot compare the part");
     let folder = folder(NOTES);
     beside(&folder, "racy", script).exits(1);
