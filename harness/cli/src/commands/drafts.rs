@@ -32,7 +32,7 @@ use crate::terminal::{eprint, warn};
 const LINE_INTERVAL: Duration = Duration::from_secs(5);
 const NO_DRAFT: &str = "No file was drafted. If the service needs a login, give a file with it as a second --requests. \
     If its paths lie below a prefix, the document must have that in `servers`. A write that Ordeal skips needs a \
-    file of your own; see `ordeal new --from requests`.";
+    file of your own; see `ordeal new mine --from requests`.";
 
 pub(super) struct Document {
     path: PathBuf,
