@@ -73,11 +73,8 @@ impl Document {
             print(&plain(&coverage(&draft::preview(document)?, &Outcome::Planned, "would be tried")));
             Ok(Exit::Valid)
         };
-        match Source::of(&self.path, None)? {
-            Source::File(mut document) => {
-                draft::fill_in_parents(&mut document, &self.login);
-                list(&document)
-            }
+        match Source::of(&self.path, None, &self.login)? {
+            Source::File(document) => list(&document),
             Source::Service(_) => self.with_service(request, move |served| list(&served.document)),
         }
     }
@@ -154,14 +151,13 @@ impl Document {
         let url =
             resolved.plan.options.get(URL_TARGET).filter(|_| resolved.plan.target == URL_TARGET).cloned();
         let Document { path, login } = self;
-        let source = Source::of(&path, url.as_deref())?;
+        let source = Source::of(&path, url.as_deref(), &login)?;
         let of_target = manifest_of(&request).map_err(Error::from)?.as_ref().map(service_of).transpose()?;
         with_system(&resolved, async |cluster| {
             let (address, service) = reach(cluster, of_target, url.as_deref())?;
             let exit = tokio::task::spawn_blocking(move || {
                 let endpoint = Endpoint::new(address, service)?;
-                let mut document = source.read(&path, &endpoint, &login)?;
-                draft::fill_in_parents(&mut document, &login);
+                let document = source.read(&path, &endpoint, &login)?;
                 work(Served { endpoint, document, login, url })
             });
             let exit = exit.await??;

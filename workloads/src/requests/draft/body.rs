@@ -8,7 +8,8 @@ use serde_json::Value;
 use super::node::Node;
 use super::outcome::Skip;
 use super::words::{
-    is_address, is_base64, is_exclusive, is_id, is_name, is_quantity, is_reference, is_request_id,
+    is_address, is_base64, is_exclusive, is_id, is_name, is_own_state, is_quantity, is_reference,
+    is_request_id,
 };
 use crate::requests::file::template::{Part, Template, pattern};
 
@@ -17,8 +18,9 @@ const VALUES_MAX: usize = 100;
 const TEXT_BYTES_MAX: usize = 500;
 /// Room for a key and a number.
 const KEYED_CHARS: u64 = 20;
+const KEY_CHARS: usize = 13;
 /// The number in a new object. As a limit, it admits each `{{n}}` of a race, but not both.
-const FIRST_NUMBER: i64 = 25;
+const FIRST_NUMBER: f64 = 25.0;
 
 /// An example that may be an id, an address or a file.
 static UNSAFE_EXAMPLE: LazyLock<Regex> =
@@ -44,6 +46,8 @@ pub(super) struct Recipe<'d> {
     pub(super) own: Vec<(&'d str, Part)>,
     /// Which value of an `enum` is taken, in place of its default.
     pub(super) choice: Option<usize>,
+    /// Whether the two requests of a race differ in an id of their own, such as that of a transaction.
+    pub(super) has_distinct_ids: bool,
     pub(super) uses_examples: bool,
 }
 
@@ -80,7 +84,7 @@ impl Filler<'_> {
             return Err(Skip::InvalidDescription);
         }
         match schema.kind() {
-            "boolean" => Ok(literal(&(schema.get("default") != true && !is_exclusive(name)).into())),
+            "boolean" => Ok(literal(&(schema.get("default") != true && is_own_state(name)).into())),
             _ if is_address(name, schema) => Err(Skip::OtherHost),
             "array" if depth == DEPTH_MAX => Ok(vec![text("[]")]),
             "array" => Ok(enclosed("[", self.value(&schema.child("items"), name, depth + 1)?, "]")),
@@ -119,12 +123,7 @@ impl Filler<'_> {
         if let Some((_, own)) = self.recipe.own.iter().find(|(field, _)| *field == name && depth <= 2) {
             return Ok(typed(own.clone()));
         }
-        let chosen = self.recipe.choice.map_or(&Value::Null, |at| &schema.get("enum")[at]);
-        let default = if schema.get("enum").is_array() { schema.get("default") } else { &Value::Null };
-        let listed = [schema.get("const"), chosen, default, &schema.get("enum")[0]]
-            .into_iter()
-            .find(|it| is_short(it));
-        if let Some(listed) = listed.filter(|_| !is_id(name)) {
+        if let Some(listed) = self.listed(schema, name).filter(|_| !is_id(name)) {
             return Ok(literal(listed));
         }
         let names_object = match (self.refer)(name, is_number) {
@@ -135,18 +134,39 @@ impl Filler<'_> {
         if !is_number {
             return Ok(self.string(schema, name, names_object));
         }
-        let bound = |key: &str| schema.get(key).as_f64().map(|it| it as i64);
+        let bound = |key: &str| schema.get(key).as_f64();
         let number =
-            FIRST_NUMBER.min(bound("maximum").unwrap_or(i64::MAX)).max(bound("minimum").unwrap_or(0));
+            FIRST_NUMBER.min(bound("maximum").unwrap_or(f64::MAX)).max(bound("minimum").unwrap_or(0.0));
         match self.recipe.purpose {
             _ if names_object => Err(Skip::ForeignId),
-            Purpose::Edit | Purpose::Act if number == FIRST_NUMBER => Ok(vec![Part::N]),
-            _ => Ok(literal(&number.into())),
+            Purpose::Edit | Purpose::Act
+                if number >= FIRST_NUMBER && bound("minimum") < Some(FIRST_NUMBER) =>
+            {
+                Ok(vec![Part::N])
+            }
+            _ => Ok(vec![Part::Text(number.to_string())]),
         }
     }
 
+    /// The value of a `const` or an `enum`. An object probably begins with the default or the first, so an edit avoids those.
+    fn listed<'d>(&self, schema: &Node<'d>, name: &str) -> Option<&'d Value> {
+        let Some(all) = schema.get("enum").as_array() else {
+            return Some(schema.get("const")).filter(|it| is_short(it));
+        };
+        let default = schema.get("default");
+        let preferred = match self.recipe.choice {
+            Some(at) => all.get(at),
+            None if self.recipe.purpose == Purpose::Edit && self.recipe.optional.contains(&name) => {
+                all.iter().rfind(|it| is_short(it) && *it != default)
+            }
+            None => None,
+        };
+        let is_harmless = |it: &&Value| !it.as_str().is_some_and(is_exclusive);
+        preferred.filter(is_harmless).into_iter().chain([default]).chain(all).find(|it| is_short(it))
+    }
+
     fn string(&self, schema: &Node<'_>, name: &str, names_object: bool) -> Template {
-        let Recipe { purpose, optional, uses_examples, choice, .. } = self.recipe;
+        let Recipe { purpose, optional, uses_examples, has_distinct_ids, .. } = self.recipe;
         let is_unique = names_object || is_name(name) || is_reference(name);
         let example = schema.example();
         let is_harmless =
@@ -161,7 +181,7 @@ impl Filler<'_> {
             (_, Purpose::Create) => vec![Part::Key],
             _ if is_request_id(name) => vec![Part::RequestId],
             (_, Purpose::Edit) if is_unique && !optional.contains(&name) => vec![Part::Key],
-            _ if is_id(name) && *choice == Some(1) => vec![Part::Key, text("b"), Part::N],
+            _ if is_id(name) && *has_distinct_ids => vec![Part::Key, text("b"), Part::N],
             _ if is_unique => vec![Part::Key, text("b")],
             _ if schema.get("maxLength").as_u64().is_some_and(|it| it < KEYED_CHARS) => {
                 vec![text("t"), Part::N]
@@ -169,17 +189,35 @@ impl Filler<'_> {
             // The field may have to be unique.
             _ => vec![Part::Key, text("t"), Part::N],
         };
-        enclosed("\"", parts, "\"")
+        enclosed("\"", padded(parts, schema.get("minLength").as_u64().unwrap_or(0)), "\"")
     }
 }
 
-/// A JSON Patch that replaces one field.
-pub(super) fn patch(field: &str, old: &Value) -> Template {
-    let new = old.as_bool().map_or(enclosed("\"", vec![Part::Key, text("t"), Part::N], "\""), |old| {
-        literal(&(!old && !is_exclusive(field)).into())
-    });
-    let members = [literal(&format!("/{field}").into()), vec![text(", \"value\": ")], new].concat();
-    enclosed("[{\"op\": \"replace\", \"path\": ", members, "}]")
+fn padded(mut parts: Template, chars_min: u64) -> Template {
+    let chars = |part: &Part| match part {
+        Part::Text(text) => text.len(),
+        Part::Key => KEY_CHARS,
+        Part::N => 1,
+        // A UUID must keep its form.
+        _ => TEXT_BYTES_MAX,
+    };
+    let lacking = (chars_min as usize).min(TEXT_BYTES_MAX).saturating_sub(parts.iter().map(chars).sum());
+    if lacking > 0 {
+        parts.push(Part::Text("x".repeat(lacking)));
+    }
+    parts
+}
+
+/// A JSON Patch that replaces these fields, each of which is given with its old value.
+pub(super) fn patch(fields: &[(&String, &Value)]) -> Template {
+    let replace = |(field, old): &(&String, &Value)| {
+        let new = old.as_bool().map_or(enclosed("\"", vec![Part::Key, text("t"), Part::N], "\""), |old| {
+            literal(&(!old && is_own_state(field)).into())
+        });
+        let members = [literal(&format!("/{field}").into()), vec![text(", \"value\": ")], new].concat();
+        enclosed("{\"op\": \"replace\", \"path\": ", members, "}")
+    };
+    enclosed("[", Vec::from_iter(fields.iter().map(replace)).join(&text(", ")), "]")
 }
 
 fn is_short(value: &Value) -> bool {

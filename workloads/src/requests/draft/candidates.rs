@@ -1,6 +1,6 @@
 //! The reads and writes that are tried on an object.
 //!
-//! An edit becomes writes of different fields, and a free map gets a new field with each write. These show lost updates.
+//! An edit becomes a write for each field, and a free map gets a new field with each write. These show lost updates.
 
 use serde_json::Value;
 
@@ -11,15 +11,28 @@ use super::node::Node;
 use super::objects::{Object, Objects, RANDOM_ID_CHARS_MIN, scalars};
 use super::outcome::Outcome;
 use super::step::{Names, Step};
-use super::words::{is_guarded, is_id, is_name, is_plain, is_sweeping, is_version, noun, optional};
+use super::words::{is_guarded, is_id, is_name, is_plain, is_state, is_sweeping, is_version, noun, optional};
 use crate::requests::file::Kind;
 use crate::requests::file::template::{Part, Place, Template};
 
 /// The most optional fields that are tried for an edit, and for another write.
-const EDITED_FIELDS_MAX: usize = 8;
+const EDITED_FIELDS_MAX: usize = 24;
 const OTHER_FIELDS_MAX: usize = 4;
 /// The most values of an `enum` that are tried.
 const CHOICES_MAX: usize = 4;
+
+/// Which body of its operation a write has.
+#[derive(Clone, PartialEq)]
+pub(super) enum Form {
+    /// The required fields, or a new state. It may need other writes first.
+    Action,
+    /// An action with optional fields. It is only tried if its operation does not work without those.
+    Spare,
+    /// An edit of this plain field.
+    Field(String),
+    /// Any other edit, as of a free map or of several fields.
+    Edit,
+}
 
 #[derive(Clone)]
 pub(super) struct Candidate<'d> {
@@ -29,10 +42,7 @@ pub(super) struct Candidate<'d> {
     pub(super) topic: Option<&'d str>,
     /// The setups of the other objects to which it refers.
     pub(super) setups: Vec<Step>,
-    /// For a write of one optional field, whether that is a free map. Few of each sort are kept.
-    pub(super) is_map: Option<bool>,
-    /// Whether it is only tried if its operation does not work without optional fields.
-    pub(super) is_spare: bool,
+    pub(super) form: Form,
 }
 
 pub(super) struct Candidates<'a, 'd> {
@@ -79,16 +89,22 @@ impl<'d> Candidates<'_, 'd> {
         reads
     }
 
-    /// `read` is the first read, which a scout has sent.
-    pub(super) fn writes(&mut self, operation: &'d Operation<'d>, read: &Step) -> Vec<Candidate<'d>> {
+    /// `read` is the first read, which a scout has sent. With fields in `together`, only the edit of all those is wanted.
+    pub(super) fn writes(
+        &mut self,
+        operation: &'d Operation<'d>,
+        read: &Step,
+        together: &[String],
+    ) -> Vec<Candidate<'d>> {
         let shown = self.objects.scouts[1].answers.get(&read.name).cloned();
         let mut writes = match (operation.schema(), &shown) {
             (Some(schema), Some(shown)) if schema.child("items").fields().contains_key("op") => {
-                self.patches(operation, schema, &shown.body)
+                self.patches(operation, schema, &shown.body, together)
             }
             _ => {
                 let version = shown.as_ref().and_then(|it| version(operation, read, &it.body));
-                self.recipes(operation, version).iter().filter_map(|it| self.write(operation, it)).collect()
+                let recipes = self.recipes(operation, version, together);
+                recipes.iter().filter_map(|it| self.write(operation, it)).collect()
             }
         };
         let is_conditional =
@@ -115,19 +131,30 @@ impl<'d> Candidates<'_, 'd> {
         operation: &'d Operation<'d>,
         schema: &Node<'_>,
         shown: &Value,
+        together: &[String],
     ) -> Vec<Candidate<'d>> {
         let is_free = |name: &str| !is_name(name) && !is_id(name) && !is_guarded(name, schema);
         let fields =
             shown.as_object().into_iter().flatten().filter(|(name, _)| is_plain(name) && is_free(name));
         let fields = fields.filter(|(_, old)| old.is_null() || old.is_string() || old.is_boolean());
-        let write = |(name, old): (&String, _)| Candidate {
-            is_map: Some(false),
-            ..self.candidate(Kind::Write, operation, name, vec![patch(name, old)])
+        let fields = fields.filter(|(name, _)| together.is_empty() || together.contains(name));
+        let fields = Vec::from_iter(fields.take(EDITED_FIELDS_MAX));
+        let write = |fields: &[(&String, &Value)]| {
+            let names = Vec::from_iter(fields.iter().map(|(name, _)| name.as_str()));
+            Candidate {
+                form: if let [name] = names[..] { Form::Field(name.to_owned()) } else { Form::Edit },
+                ..self.candidate(Kind::Write, operation, &label(&names), vec![patch(fields)])
+            }
         };
-        fields.take(EDITED_FIELDS_MAX).map(write).collect()
+        fields.chunks(together.len().max(1)).map(write).collect()
     }
 
-    fn recipes(&self, operation: &Operation<'d>, version: Option<(&'d str, Part)>) -> Vec<Recipe<'d>> {
+    fn recipes(
+        &self,
+        operation: &Operation<'d>,
+        version: Option<(&'d str, Part)>,
+        together: &[String],
+    ) -> Vec<Recipe<'d>> {
         let is_edit = ["PUT", "PATCH"].contains(&operation.method) && operation.shape.ends_with(&[HOLE]);
         let mut plain =
             Recipe { purpose: if is_edit { Purpose::Edit } else { Purpose::Act }, ..Recipe::default() };
@@ -143,39 +170,56 @@ impl<'d> Candidates<'_, 'd> {
         if operation.shape == self.resource.shape {
             plain.own.extend(id.map(|it| ("id", it)));
         }
-        plain.own.extend(version);
+        let (required_version, optional_version): (Vec<_>, Vec<_>) =
+            version.into_iter().partition(|(field, _)| schema.requires(field));
+        plain.own.extend(required_version);
         let mut fields = optional(schema);
         fields.retain(|(name, _)| !is_sweeping(name));
         fields.sort_by_key(|(name, it)| {
             (!it.is_free_map(), is_name(name) || is_id(name), it.kind() != "string")
         });
         fields.truncate(if is_edit { EDITED_FIELDS_MAX } else { OTHER_FIELDS_MAX });
-        let required = Vec::from_iter(schema.fields().into_iter().filter(|(name, _)| schema.requires(name)));
-        let nested =
-            required.iter().flat_map(|(_, it)| it.fields().into_iter().filter(|(name, _)| it.requires(name)));
-        // Two requests may have the same id of their own, such as that of a transaction, or different ones.
-        let is_own_id = |name: &str, it: &Node<'_>| {
-            plain.purpose == Purpose::Act
-                && it.kind() == "string"
-                && is_id(name)
-                && !self.objects.catalog.nouns.contains_key(&noun(name))
-        };
-        let values = |(name, it): (&str, Node<'_>)| {
-            it.get("enum").as_array().map_or(if is_own_id(name, &it) { 2 } else { 0 }, Vec::len)
-        };
-        let choices = required.iter().cloned().chain(nested).map(values).max().unwrap_or(0).min(CHOICES_MAX);
-        let single = fields.iter().map(|(name, _)| Recipe { optional: vec![name], ..plain.clone() });
-        if is_edit && !fields.is_empty() {
-            single.collect()
-        } else if choices > 1 {
-            (0..choices).map(|at| Recipe { choice: Some(at), ..plain.clone() }).collect()
-        } else if required.is_empty() && fields.len() > 1 {
-            // The document may have forgotten `required`.
-            let all = Recipe { optional: fields.iter().map(|(name, _)| *name).collect(), ..plain.clone() };
-            [plain.clone(), all].into_iter().chain(single).collect()
-        } else {
-            std::iter::once(plain.clone()).chain(single).collect()
+        if !together.is_empty() {
+            let names =
+                fields.iter().map(|(name, _)| *name).filter(|name| together.iter().any(|it| it == name));
+            return vec![Recipe { optional: names.collect(), ..plain }];
         }
+        if is_edit && !fields.is_empty() {
+            edits(&plain, &fields, optional_version)
+        } else {
+            self.actions(plain, schema, &fields)
+        }
+    }
+
+    /// The recipes of a write that edits no optional field.
+    fn actions(
+        &self,
+        plain: Recipe<'d>,
+        schema: &Node<'d>,
+        fields: &[(&'d str, Node<'d>)],
+    ) -> Vec<Recipe<'d>> {
+        let required_in =
+            |it: &Node<'d>| Vec::from_iter(it.fields().into_iter().filter(|(name, _)| it.requires(name)));
+        let mut required = required_in(schema);
+        required.extend(Vec::from_iter(required.iter().flat_map(|(_, it)| required_in(it))));
+        // Two requests may have the same id of their own, such as that of a transaction, or different ones.
+        let has_distinct_ids = plain.purpose == Purpose::Act
+            && required.iter().any(|(name, it)| {
+                it.kind() == "string" && is_id(name) && !self.objects.catalog.nouns.contains_key(&noun(name))
+            });
+        let count = required.iter().map(|(_, it)| choices(it)).max().unwrap_or(0);
+        if count > 1 || has_distinct_ids {
+            let forms =
+                (0..count.max(1)).map(|at| Recipe { choice: Some(at), has_distinct_ids, ..plain.clone() });
+            return forms.chain(has_distinct_ids.then(|| plain.clone())).collect();
+        }
+        let mut all = vec![plain.clone()];
+        // The document may have forgotten `required`.
+        if required.is_empty() && fields.len() > 1 {
+            all.push(Recipe { optional: fields.iter().map(|(name, _)| *name).collect(), ..plain.clone() });
+        }
+        all.extend(fields.iter().map(|(name, _)| Recipe { optional: vec![name], ..plain.clone() }));
+        all
     }
 
     fn write(&mut self, operation: &'d Operation<'d>, recipe: &Recipe<'d>) -> Option<Candidate<'d>> {
@@ -192,14 +236,21 @@ impl<'d> Candidates<'_, 'd> {
             }
         }
         bodies.dedup();
-        let field = if let [field] = recipe.optional[..] { field } else { "" };
-        let is_map = operation.schema().and_then(|it| it.fields().get(field).map(Node::is_free_map));
+        let is_plain_field = |name| {
+            operation.schema().is_some_and(|it| it.fields().get(name).is_some_and(|it| !it.is_free_map()))
+        };
+        let form = match (recipe.purpose, &recipe.optional[..]) {
+            (_, []) => Form::Action,
+            _ if recipe.choice.is_some() => Form::Action,
+            (Purpose::Edit, [name]) if is_plain_field(name) => Form::Field((*name).to_owned()),
+            (Purpose::Edit, _) => Form::Edit,
+            _ => Form::Spare,
+        };
         setups.drain(..self.object.setups.len());
         (!bodies.is_empty()).then(|| Candidate {
             setups,
-            is_map,
-            is_spare: recipe.purpose == Purpose::Act && !recipe.optional.is_empty(),
-            ..self.candidate(Kind::Write, operation, field, bodies)
+            form,
+            ..self.candidate(Kind::Write, operation, &label(&recipe.optional), bodies)
         })
     }
 
@@ -230,14 +281,53 @@ impl<'d> Candidates<'_, 'd> {
             )
         });
         let topic = below.and_then(|rest| rest.first().copied());
-        Candidate { alternatives: steps.collect(), topic, setups: Vec::new(), is_map: None, is_spare: false }
+        Candidate { alternatives: steps.collect(), topic, setups: Vec::new(), form: Form::Action }
     }
 }
 
-/// The required field in which a write states the version that it has read, with the placeholder for that.
+/// A recipe for each field, and for each value of a state. The first also comes with the optional `version`.
+fn edits<'d>(
+    plain: &Recipe<'d>,
+    fields: &[(&'d str, Node<'d>)],
+    version: Vec<(&'d str, Part)>,
+) -> Vec<Recipe<'d>> {
+    let mut all = Vec::new();
+    for (name, schema) in fields {
+        let single = Recipe { optional: vec![name], ..plain.clone() };
+        match choices(schema) {
+            count @ 2.. if is_state(name) => {
+                all.extend((0..count).map(|at| Recipe { choice: Some(at), ..single.clone() }))
+            }
+            _ => all.push(single),
+        }
+    }
+    for (field, value) in version {
+        let Some(mut conditional) = all.iter().find(|it| it.optional != [field]).cloned() else { continue };
+        conditional.optional.insert(0, field);
+        conditional.own.push((field, value));
+        all.push(conditional);
+    }
+    all
+}
+
+/// How many values of its `enum` are tried.
+fn choices(schema: &Node<'_>) -> usize {
+    schema.get("enum").as_array().map_or(0, Vec::len).min(CHOICES_MAX)
+}
+
+/// What the name of a write says about its optional fields.
+fn label(fields: &[&str]) -> String {
+    match fields {
+        [first, _, ..] => format!("{first}-etc"),
+        _ => fields.concat(),
+    }
+}
+
+/// The field in which a write states the version that it has read, with the placeholder for that.
 fn version<'d>(operation: &Operation<'d>, read: &Step, shown: &Value) -> Option<(&'d str, Part)> {
     let schema = operation.schema()?;
-    let field = schema.fields().into_keys().find(|it| schema.requires(it) && is_version(it))?;
+    let field =
+        schema.fields().into_keys().filter(|it| is_version(it)).min_by_key(|it| !schema.requires(it))?;
     let paths = scalars(shown).into_iter().filter(|path| path.last().is_some_and(|last| last == field));
     Some((field, read.answer(Place::Body(paths.min_by_key(Vec::len)?))))
 }

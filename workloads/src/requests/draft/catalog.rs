@@ -155,8 +155,12 @@ impl<'d> Catalog<'d> {
         writes.retain(|it| {
             it.method == "POST" && it.shape.split_last().is_some_and(|(_, place)| place == resource.shape)
         });
-        writes.retain(|write| !self.resources.iter().any(|it| it.is_created_by(write)));
+        writes.retain(|write| !self.is_creator(write));
         writes
+    }
+
+    fn is_creator(&self, write: &Operation<'_>) -> bool {
+        self.resources.iter().any(|it| it.is_created_by(write))
     }
 
     /// The field in which a write outside an object names it, as `names` does in `POST /limits/increment`. It must be
@@ -168,7 +172,7 @@ impl<'d> Catalog<'d> {
             .schema()
             .filter(|_| write.method == "POST" && is_outside && !resource.is_created_by(write))?;
         let (verb, place) = write.shape.split_last()?;
-        let creates = self.resources.iter().any(|it| it.is_created_by(write));
+        let creates = self.is_creator(write);
         let mut fields = schema.fields();
         fields.retain(|name, _| creates || schema.requires(name));
         if is_sweeping(verb) || fields.keys().any(|name| is_sweeping(name) && schema.requires(name)) {

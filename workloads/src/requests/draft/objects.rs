@@ -12,7 +12,7 @@ use super::document::{Operation, Shape};
 use super::outcome::{Outcome, Skip};
 use super::sender::{Instance, Sender, at};
 use super::step::{Names, Step};
-use super::words::{asks_for_contents, is_id, is_name, is_plain, noun, optional, words};
+use super::words::{asks_for_contents, is_id, is_limit, is_name, is_plain, noun, optional, words};
 use crate::requests::exact;
 use crate::requests::file::Kind;
 use crate::requests::file::template::{Part, Place, Template};
@@ -163,18 +163,30 @@ impl<'d> Objects<'d> {
         creator: &Operation<'d>,
         parent: &Object,
     ) -> Result<Vec<Step>, Outcome> {
-        let mut unused =
-            Vec::from_iter(creator.schema().into_iter().flat_map(optional).map(|(name, _)| name));
+        let setups_of = |objects: &mut Self, recipe: &Recipe<'d>| {
+            let mut setups = parent.setups.clone();
+            let body = objects.body(creator, shape, recipe, &mut setups)?;
+            setups.push(Step::new(name, Kind::Setup, creator, &parent.values, body));
+            Ok::<_, Skip>(setups)
+        };
+        let fields = creator.schema().map(optional).unwrap_or_default();
+        let limits =
+            Vec::from_iter(fields.iter().filter(|(name, it)| is_limit(name, it)).map(|(name, _)| *name));
+        let mut unused = Vec::from_iter(fields.iter().map(|(name, _)| *name));
         // An empty repository or project refuses many writes.
         let optional = unused.extract_if(.., |it| asks_for_contents(it)).collect();
         let mut recipe = Recipe { optional, ..Recipe::default() };
         let mut failure = Outcome::Planned;
         for _ in 0..BODIES_MAX {
-            let mut setups = parent.setups.clone();
-            let body = self.body(creator, shape, &recipe, &mut setups);
-            let body = body.map_err(|skip| Outcome::Skipped(skip).max(failure))?;
-            setups.push(Step::new(name, Kind::Setup, creator, &parent.values, body));
-            let Err(refusal) = self.sender.prepare(&mut self.scouts[0], &setups) else { return Ok(setups) };
+            let setups = setups_of(self, &recipe).map_err(|skip| Outcome::Skipped(skip).max(failure))?;
+            let Err(refusal) = self.sender.prepare(&mut self.scouts[0], &setups) else {
+                // Without its limit, an object admits every race.
+                recipe.optional.extend(unused.iter().filter(|it| limits.contains(it)));
+                let limited = setups_of(self, &recipe).ok().filter(|it| {
+                    *it != setups && self.sender.prepare(&mut self.sender.instance(), it).is_ok()
+                });
+                return Ok(limited.unwrap_or(setups));
+            };
             let error = refusal.body.to_string().to_lowercase();
             let is_named = |field: &str| {
                 error.split(|c: char| !c.is_alphanumeric() && c != '_').any(|it| it == field.to_lowercase())

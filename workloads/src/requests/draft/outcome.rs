@@ -109,4 +109,6 @@ pub struct Write {
     pub outcome: Outcome,
     /// The names of its requests in a run of all drafts.
     pub requests: Vec<String>,
+    /// Whether its object has several files, so that it does not race with all other writes of that.
+    pub is_split: bool,
 }

@@ -4,6 +4,7 @@ use serde_json::json;
 use super::body::{Purpose, Recipe, Referent, body};
 use super::step::Step;
 use super::*;
+use crate::requests::file::Kind;
 
 const KEYWORDS: &str =
     "$ref allOf anyOf type properties required items enum const default example minimum a {{a}}";

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::candidates::Candidate;
+use super::candidates::{Candidate, Form};
 use super::objects::Object;
 use super::outcome::{Outcome, Skip};
 use super::sender::{Instance, Sender};
@@ -14,8 +14,8 @@ use crate::requests::answer::{ANY_KEY, with_strings};
 use crate::requests::judge::masks::{Mask, loosened};
 use crate::requests::judge::rest::PAUSES_MS;
 
-/// The most writes of one operation that are kept for its free maps, and for its other optional fields.
-const FIELDS_KEPT_MAX: usize = 2;
+/// The most writes with optional fields that are kept of an action which does not work without any.
+const SPARES_MAX: usize = 2;
 /// A write gets the reads of its own topic, and others up to this number.
 const READS_MIN: usize = 8;
 /// The most states of an object in which a write that has failed is tried again.
@@ -30,12 +30,14 @@ pub(super) struct Tried<'d> {
     pub(super) outcome: Outcome,
     /// The positions of the reads that have shown its effect.
     pub(super) reads: BTreeSet<usize>,
+    /// Whether the first read fails after it, as after a deletion or a new name.
+    pub(super) ends_object: bool,
 }
 
 impl Tried<'_> {
-    /// Whether it does more than edit one field.
+    /// Whether it does more than edit fields.
     fn is_action(&self) -> bool {
-        self.candidate.is_map.is_none() || self.candidate.is_spare
+        matches!(self.candidate.form, Form::Action | Form::Spare)
     }
 
     fn steps(&self) -> Vec<Step> {
@@ -121,6 +123,12 @@ impl<'d> Trial<'d> {
         all
     }
 
+    /// Tries a write on a fresh object.
+    pub(super) fn write_first(&mut self, sender: &mut Sender<'_>, write: Candidate<'d>) -> Tried<'d> {
+        self.reach(sender, &[]);
+        self.write(sender, write)
+    }
+
     /// Goes on with a fresh object that has had these requests.
     fn reach(&mut self, sender: &mut Sender<'_>, steps: &[Step]) -> Option<()> {
         self.instance = self.fresh(sender).ok()?;
@@ -139,7 +147,8 @@ impl<'d> Trial<'d> {
             Ok(step) => step,
             Err(error) => {
                 let step = candidate.alternatives[0].clone();
-                return Tried { candidate, step, outcome: Outcome::Refused(error), reads: BTreeSet::new() };
+                let outcome = Outcome::Refused(error);
+                return Tried { candidate, step, outcome, reads: BTreeSet::new(), ends_object: false };
             }
         };
         let changed = |after: &BTreeMap<usize, (u16, Value)>| {
@@ -155,13 +164,12 @@ impl<'d> Trial<'d> {
             }
         }
         let reads = changed(&after);
-        if after[&0].0 >= 300
-            && let Ok(fresh) = self.fresh(sender)
-        {
+        let ends_object = after[&0].0 >= 300;
+        if ends_object && let Ok(fresh) = self.fresh(sender) {
             self.instance = fresh;
         }
         let outcome = if reads.is_empty() { Outcome::NoEffect } else { Outcome::Drafted };
-        Tried { candidate, step, outcome, reads }
+        Tried { candidate, step, outcome, reads, ends_object }
     }
 
     /// What the reads that may show a write of this topic show now, by their positions.
@@ -179,13 +187,12 @@ impl<'d> Trial<'d> {
     }
 }
 
-/// Whether its operation works with enough bodies already, and with the same headers.
+/// Whether it is a spare of an operation that works with enough bodies already.
 fn is_superfluous(write: &Candidate<'_>, tried: &[Tried<'_>]) -> bool {
-    let kept = tried.iter().filter(|it| it.outcome == Outcome::Drafted);
-    let form = |step: &Step| (step.operation, step.headers.len());
-    let kept = kept.filter(|it| form(&it.step) == form(&write.alternatives[0]));
-    let count = |is_map| kept.clone().filter(|it| it.candidate.is_map == is_map).count();
-    (write.is_map.is_some() && count(write.is_map) == FIELDS_KEPT_MAX) || (write.is_spare && count(None) > 0)
+    let operation = write.alternatives[0].operation;
+    let kept = tried.iter().filter(|it| it.outcome == Outcome::Drafted && it.step.operation == operation);
+    let forms = Vec::from_iter(kept.map(|it| &it.candidate.form));
+    write.form == Form::Spare && (forms.contains(&&Form::Action) || forms.len() >= SPARES_MAX)
 }
 
 /// The paths of the lists of records at the top of an answer. A document promises no order of those.

@@ -20,11 +20,17 @@ const REFERENCE: &str =
 const QUANTITY: &str = "amount count quantity qty total sum balance price cost credit stock limit max min maximum minimum \
     size length width height weight depth priority sort score rating percent percentage rate ratio second \
     minute hour day month year ms time timeout duration delay interval ttl age retry slot capacity point offset value \
-    delta increment rollout dimension seat vote unit cent fee discount threshold estimate progress concurrency";
+    delta increment rollout dimension seat vote unit cent fee discount threshold estimate progress concurrency quota budget";
+/// A new object gets such a quantity even if that is optional, unless it is a time.
+const LIMIT: &str = "limit max maximum capacity quota stock seat balance budget credit";
+const TIME: &str = "second minute hour day ms time timeout duration delay interval ttl age rate";
 /// An action with such a word may change more than the objects that it names.
 const SWEEPING: &str = "all except other purge prune clear cleanup truncate wipe replace reorder keep retain";
 /// What one object gains by such a word, another may lose.
 const EXCLUSIVE: &str = "activate active default primary current promote featured pinned selected main";
+/// Any other flag may give its object a role that another must lose, so it is never set.
+const OWN_STATE: &str = "done complete completed finished closed resolved read seen paid approved cancelled canceled \
+    archived paused disabled locked hidden draft deleted stale optional required";
 
 /// A word in lower case and in the singular.
 pub(super) fn stem(word: &str) -> String {
@@ -78,6 +84,19 @@ pub(super) fn is_sweeping(text: &str) -> bool {
 
 pub(super) fn is_exclusive(text: &str) -> bool {
     ends_with_word(text, EXCLUSIVE)
+}
+
+/// Whether a flag is known to concern only its own object.
+pub(super) fn is_own_state(flag: &str) -> bool {
+    ends_with_word(flag, OWN_STATE)
+}
+
+pub(super) fn is_state(field: &str) -> bool {
+    ends_with_word(field, "state status")
+}
+
+pub(super) fn is_limit(field: &str, schema: &Node<'_>) -> bool {
+    ["integer", "number"].contains(&schema.kind()) && has_word(field, LIMIT) && !has_word(field, TIME)
 }
 
 pub(super) fn asks_for_contents(field: &str) -> bool {

@@ -32,14 +32,15 @@ impl Login {
 
     /// Also returns the other files.
     pub(super) fn take_from(all: Vec<Text>) -> Result<(Self, Vec<Text>), FileError> {
-        let (texts, others): (Vec<_>, Vec<_>) = all.into_iter().partition(is_login);
+        let mut parents = BTreeMap::new();
+        let (texts, others): (Vec<_>, Vec<_>) =
+            all.into_iter().partition(|text| as_login(text).map(|it| parents.extend(it.parents)).is_some());
         // The last login gets the blame for a mistake in those so far.
         let with_blanks = |texts: &[Text]| {
             let path = texts.last().map(|it| it.path.clone()).unwrap_or_default();
             RequestFile::of(texts, &Text { path, text: BLANKS.to_owned() })
         };
         let file = (1..=texts.len()).try_fold(with_blanks(&[])?, |_, end| with_blanks(&texts[..end]))?;
-        let parents = texts.iter().filter_map(source_of).flat_map(|it| it.parents).collect();
         Ok((Login { texts, file, parents }, others))
     }
 
@@ -54,11 +55,9 @@ impl Login {
     }
 }
 
-fn source_of(text: &Text) -> Option<Source> {
+/// `None` unless it has only `@once` requests.
+fn as_login(text: &Text) -> Option<Source> {
     let mut source = Source::default();
-    source.add(&text.text, &text.files()).ok().map(|()| source)
-}
-
-fn is_login(text: &Text) -> bool {
-    source_of(text).is_some_and(|source| source.blocks.iter().all(|it| it.mark == Some(Kind::Once)))
+    source.add(&text.text, &text.files()).ok()?;
+    source.blocks.iter().all(|it| it.mark == Some(Kind::Once)).then_some(source)
 }

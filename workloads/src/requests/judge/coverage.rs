@@ -33,11 +33,22 @@ impl<'w> Coverage<'w> {
         (!self.all.is_empty()).then(|| share(self.all, raced, "raced"))
     }
 
-    pub(super) fn left_out(&self) -> impl Iterator<Item = String> {
-        self.others.iter().map(|(reason, writes)| {
+    pub(super) fn left_out(&self) -> Vec<String> {
+        let named = |writes: &[&Write]| {
             let routes = listed(&Vec::from_iter(writes.iter().map(|it| &it.route)), ROUTES_MAX, ", ");
-            format!("{}: {routes} ({reason})", count(writes.len(), "write"))
-        })
+            format!("{}: {routes}", count(writes.len(), "write"))
+        };
+        let mut lines = Vec::from_iter(
+            self.others.iter().map(|(reason, writes)| format!("{} ({reason})", named(writes))),
+        );
+        let split = Vec::from_iter(self.all.iter().filter(|it| it.is_split));
+        if !split.is_empty() {
+            lines.push(format!(
+                "some pairs of {} (their object has too many writes for one file)",
+                named(&split)
+            ));
+        }
+        lines
     }
 
     /// Those of the table of objects and pairs.
@@ -46,5 +57,27 @@ impl<'w> Coverage<'w> {
             let error = outcome.error().map(|it| format!(": {it}")).unwrap_or_default();
             vec![json!(""), json!(route), json!(0), json!(0), json!(outcome.reason() + &error)]
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::requests::draft::Outcome;
+
+    #[test]
+    fn the_writes_of_an_object_with_several_files_are_listed() {
+        let write = |route: &str, is_split| Write {
+            route: route.to_owned(),
+            outcome: Outcome::Drafted,
+            requests: Vec::new(),
+            is_split,
+        };
+        let coverage =
+            Coverage { all: &[write("PUT /a", true), write("PUT /b", false)], others: BTreeMap::new() };
+        assert_eq!(
+            coverage.left_out(),
+            ["some pairs of 1 write: PUT /a (their object has too many writes for one file)"]
+        );
     }
 }

@@ -19,7 +19,7 @@ pub(super) enum Source {
 
 impl Source {
     /// `url`: that of the running service. For a target, only the path of a URL counts, as in a file of requests.
-    pub(super) fn of(name: &Path, url: Option<&str>) -> Result<Self, Error> {
+    pub(super) fn of(name: &Path, url: Option<&str>, login: &Login) -> Result<Self, Error> {
         let text = name.to_string_lossy();
         let Some((scheme, rest)) = text.split_once("://") else {
             if name.metadata().is_ok_and(|it| !it.is_file() || it.len() > DOCUMENT_BYTES_MAX) {
@@ -29,7 +29,7 @@ impl Source {
                 ));
             }
             let bytes = fs::read(name).map_err(|error| invalid(name, &error))?;
-            return parse(name, &bytes).map(Source::File);
+            return parse(name, &bytes, login).map(Source::File);
         };
         let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
         if url.is_some_and(|url| url.trim_end_matches('/') != format!("{scheme}://{host}")) {
@@ -45,19 +45,20 @@ impl Source {
         match self {
             Source::File(document) => Ok(document),
             Source::Service(path) => {
-                parse(name, &endpoint.get(&path, login).map_err(|error| invalid(name, &error))?)
+                parse(name, &endpoint.get(&path, login).map_err(|error| invalid(name, &error))?, login)
             }
         }
     }
 }
 
-fn parse(name: &Path, bytes: &[u8]) -> Result<Value, Error> {
+fn parse(name: &Path, bytes: &[u8], login: &Login) -> Result<Value, Error> {
     let text = ordeal_os::text::decode(bytes).map_err(|error| invalid(name, &error))?;
-    let document = if text.trim_start().starts_with('{') {
+    let mut document = if text.trim_start().starts_with('{') {
         serde_json::from_str(&text).map_err(|error| invalid(name, &format!("this is not JSON: {error}")))?
     } else {
         yaml_as_json(&text).map_err(|why| invalid(name, &why))?
     };
+    draft::fill_in_parents(&mut document, login);
     draft::preview(&document).map_err(|error| invalid(name, &error))?;
     Ok(document)
 }

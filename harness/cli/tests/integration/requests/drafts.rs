@@ -51,7 +51,9 @@ impl Shop {
     fn answer_for_orders(&mut self, method: &str, steps: &[&str], body: &Value) -> (u16, Value) {
         let id = format!("id{:06}", self.writes.len());
         if method == "POST" && matches!(steps, [] | [_, "lines"]) {
-            self.records.insert(id.clone(), json!({ "id": id, "state": "new", "archived": false }));
+            let record =
+                json!({ "id": id, "state": "new", "archived": false, "is_live": false, "version": 7 });
+            self.records.insert(id.clone(), record);
             if let [order, _] = steps {
                 self.records.get_mut(*order).unwrap()["has_lines"] = true.into();
             }
@@ -74,6 +76,10 @@ impl Shop {
             (_, ["charge"], _) => self.records.insert(payments, Value::Null).map_or(200, |_| 409),
             (_, ["book"], _) => {
                 order["booked"] = body.clone();
+                200
+            }
+            ("PATCH", [], _) if body["frozen"].is_null() => {
+                order.as_object_mut().unwrap().extend(body.as_object().unwrap().clone());
                 200
             }
             ("PATCH", ["lines", line], _) => {
@@ -160,7 +166,7 @@ fn a_write_is_drafted_if_it_needs_others_first_or_shows_late_or_elsewhere() {
     let folder = Folder::with(&[("login.http", LOGIN), ("orders.yaml", include_str!("orders.yaml"))]);
     let printed =
         folder.call(&format!("target check --requests orders.yaml --requests login.http --url {url}"));
-    let printed = printed.exits(0).begins("9 of 11 writes drafted");
+    let printed = printed.exits(0).begins("10 of 12 writes drafted");
     let drafts = printed.stdout.rsplit(' ').nth(4).unwrap();
     let read = |name: &str| folder.read(&format!("{drafts}/{name}.http"));
     let orders = read("orders") + &read("orders2");
@@ -169,15 +175,27 @@ fn a_write_is_drafted_if_it_needs_others_first_or_shows_late_or_elsewhere() {
         assert!(orders.contains(&format!("### {name}\n")), "{orders}");
     }
     assert!(lines.contains("### get-orders\n") && lines.contains("{{key}}t{{n}}"), "{lines}");
-    for form in [r#""debit", "transaction_id": "{{key}}b""#, r#""credit", "transaction_id": "{{key}}b{{n}}""#]
-    {
-        assert!(orders.contains(form) && orders.contains("X-Idempotency-Key: "), "{orders}");
+    for text in [
+        "X-Idempotency-Key: ",
+        r#""debit", "transaction_id": "{{key}}b""#,
+        r#""debit", "transaction_id": "{{key}}b{{n}}""#,
+        r#""credit", "transaction_id": "{{key}}b{{n}}""#,
+        r#"{"max_lines": 25}"#,
+        r#"{"a": "{{key}}t{{n}}xxxxx", "discount": 0.5}"#,
+        r#"{"b": "{{key}}t{{n}}", "paused": true}"#,
+        r#"{"c": "high"}"#,
+        r#"{"status": "held"}"#,
+        r#""version": {{get.response.body.$.version}}}"#,
+        "### patch-frozen\n# This write is left out: HTTP 409",
+    ] {
+        assert!(orders.contains(text), "{text}: {orders}");
     }
+    assert!(folder.read(&format!("{drafts}/writes.json")).contains(r#""is_split": true"#));
     assert!(lines.contains("### post-archive\n"), "an action of the parent: {lines}");
     assert!(!lines.contains("@once"), "each key has its own order: {lines}");
-    assert!(
-        shop.lock().unwrap().writes.iter().all(|it| !it.contains("activate") && !it.contains("position"))
-    );
+    for displacing in ["activate", "active", "position", r#""is_live":true"#] {
+        assert!(shop.lock().unwrap().writes.iter().all(|it| !it.contains(displacing)), "{displacing}");
+    }
 }
 
 #[test]

@@ -1,8 +1,29 @@
 openapi: 3.0.3
 servers: [{ url: /v1 }]
 paths:
-  /orders: { post: {} }
-  /orders/{order}: { get: {} }
+  /orders:
+    post:
+      requestBody:
+        content:
+          application/json:
+            schema: { properties: { max_lines: { type: integer }, max_age: { type: integer } } }
+  /orders/{order}:
+    get: {}
+    patch:
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                a: { minLength: 20 }
+                b: {}
+                c: { enum: [low, high] }
+                discount: { type: number, maximum: 0.5 }
+                frozen: {}
+                is_live: { type: boolean }
+                paused: { type: boolean }
+                status: { enum: [open, active, held] }
+                version: { type: integer }
   /orders/{order}/activate: { post: {} }
   /orders/{order}/archive: { post: {} }
   /orders/{order}/cancel: { post: {} }
