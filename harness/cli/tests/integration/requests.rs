@@ -86,7 +86,8 @@ fn a_race_is_reported_with_a_script_and_checked_again_without_the_service() {
     let found = anomalies(&folder, "run");
     assert!(found.contains(&"both-accepted `close` with `close`".to_owned()), "{found:?}");
     assert!(found.iter().all(|it| it.contains("close")), "{found:?}");
-    assert!(folder.read("run/report.html").contains("pair of requests"));
+    let page = folder.read("run/report.html");
+    assert!(page.contains("pair of requests") && page.contains(r#"<a href="race-1.sh">"#));
     for file in ["history.jsonl", "verdict.json", "report.html", "plan.json", "race-1.sh", "ordeal.log"] {
         let text = folder.read(&format!("run/{file}"));
         assert!(!text.contains("correct-horse") && !text.contains("s3ss10n"), "{file} has a credential");
@@ -278,6 +279,20 @@ fn restarts_end_sessions_and_break_only_services_with_a_bug() {
     assert_eq!(anomalies(&folder, "bug-volatile"), ["lost-write"]);
     run("bug-two-commits").exits(1);
     assert_eq!(anomalies(&folder, "bug-two-commits"), ["repeated-effect"]);
+}
+
+#[test]
+#[ignore = "long"]
+fn a_random_value_that_a_restart_reverts_is_a_lost_write() {
+    let folder = folder();
+    let run = |traits: &str| {
+        folder.call(&format!(
+            "run --target . -o traits={traits} --faults 'kill at 3s for 200ms' --for 5s --out {traits}"
+        ))
+    };
+    run("codes").exits(0);
+    run("bug-volatile-code").exits(1).prints("$.code had a new value").prints("`# @ignore $.code`");
+    assert_eq!(anomalies(&folder, "bug-volatile-code"), ["lost-write"]);
 }
 
 #[test]

@@ -56,6 +56,8 @@ pub(super) struct Read<'t> {
     moment: Moment,
     /// What is compared of its answer.
     pub(super) answer: Compact,
+    /// A field whose mask hides that a random name has been reverted. No order gives that.
+    pub(super) reverted: Option<Field>,
 }
 
 /// A key that has been read after the healing.
@@ -138,7 +140,13 @@ fn writes_of<'t>(spec: &Specification<'t>, trial: &'t Trial) -> Vec<Write<'t>> {
 impl<'t> Case<'t> {
     /// `None` if the key has not been read. `is_exposed`: whether faults may have hit it.
     pub(super) fn of(spec: &Specification<'t>, trial: &'t Trial, is_exposed: bool) -> Option<Self> {
-        let read = |moment, exchange| Read { exchange, moment, answer: spec.answer_at(moment, exchange) };
+        let read = |moment, exchange| Read {
+            exchange,
+            moment,
+            answer: spec.answer_at(moment, exchange),
+            reverted: None,
+        };
+        let late = |it| Read { reverted: spec.reverted_name(trial, it), ..read(Moment::Late, it) };
         // During a fault, an unusual answer may be an error of the service or of a proxy, and a key may age.
         let early =
             trial.early.iter().filter(|it| if is_exposed { spec.is_usual(it) } else { shows_key(spec, it) });
@@ -148,7 +156,7 @@ impl<'t> Case<'t> {
             trial,
             writes: writes_of(spec, trial),
             early: early.map(|it| read(moment(it), it)).collect(),
-            late: late_reads(spec, trial)?.into_iter().map(|it| read(Moment::Late, it)).collect(),
+            late: late_reads(spec, trial)?.into_iter().map(late).collect(),
             fit: Fit::WrongState,
             has_skipped: false,
         };
@@ -158,7 +166,7 @@ impl<'t> Case<'t> {
         }
         case.fit = case.fit_with(spec, &Vec::from_iter(case.reads()));
         let spans_restart = trial.has_rested() || (is_exposed && case.writes.iter().any(|it| it.is_repeated));
-        if spans_restart && case.fit == Fit::WrongState && case.has_skipped_numbers(spec) {
+        if spans_restart && case.has_wrong_values() && case.has_skipped_numbers(spec) {
             case.fit = Fit::Explained;
             case.has_skipped = true;
         }
@@ -170,6 +178,15 @@ impl<'t> Case<'t> {
 
     pub(super) fn reads(&self) -> impl Iterator<Item = &Read<'t>> {
         self.early.iter().chain(&self.late)
+    }
+
+    pub(super) fn reverted_name(&self) -> Option<&Field> {
+        self.late.iter().find_map(|it| it.reverted.as_ref())
+    }
+
+    /// Whether its state is wrong, and only in what is compared.
+    fn has_wrong_values(&self) -> bool {
+        self.fit == Fit::WrongState && self.reverted_name().is_none()
     }
 
     /// How old the key may have been in the reads that are compared like those directly after a write.
@@ -231,7 +248,7 @@ impl<'t> Case<'t> {
         let is_like_before = |it: &Sample<'t>| {
             before.is_none_or(|before| spec.state(Moment::Late, before) == spec.state(Moment::Late, it))
         };
-        self.fit == Fit::WrongState
+        self.has_wrong_values()
             && self.samples(spec).into_iter().any(|it| shows_loosely(it) && is_like_before(it))
     }
 
@@ -346,5 +363,5 @@ impl<'t> Case<'t> {
 /// Whether these reads show the state of this replay.
 pub(super) fn shows<'t>(spec: &Specification<'t>, reads: &[&Read<'_>], sample: &Sample<'t>) -> bool {
     let due = |read: &Read<'_>| spec.state(read.moment, sample).get(&read.exchange.step.request);
-    reads.iter().all(|read| due(read).is_none_or(|due| *due == read.answer))
+    reads.iter().all(|read| read.reverted.is_none() && due(read).is_none_or(|due| *due == read.answer))
 }

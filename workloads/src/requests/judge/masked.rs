@@ -5,7 +5,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::masks::{Field, leaves};
-use crate::requests::answer::epoch_seconds;
+use crate::requests::answer::{NAME_FROM, epoch_seconds};
 use crate::requests::exact::Compact;
 use crate::requests::trial::{Exchange, Trial};
 
@@ -22,6 +22,32 @@ pub(super) enum Mismatch {
     TwoNames(usize),
     /// A time lies minutes earlier or later, counted from the beginning of each key.
     ShiftedTime(Field),
+    /// A late read lacks the name that a write has returned, or again has one from before the race.
+    RevertedName(Field),
+}
+
+/// Where a late read has gone back on the random names in the read directly after the writes. It cannot be told while a
+/// write may still take effect.
+pub(super) fn reverted_names(trial: &Trial, late: &Exchange) -> Vec<Field> {
+    let is_settled = !trial.is_deferred() && trial.writes.iter().all(Exchange::is_decided);
+    let early = trial.early.iter().find(|it| it.step == late.step && it.status() == late.status());
+    let Some(early) = early.filter(|it| is_settled && it.answer.body != late.answer.body) else {
+        return Vec::new();
+    };
+    let mut lost = Vec::from_iter(trial.writes.iter().flat_map(|it| trial.new_names(it)));
+    lost.retain(|name| !late.answer.body.as_str().contains(name));
+    if lost.is_empty() && !late.answer.body.as_str().contains(NAME_FROM) {
+        return Vec::new();
+    }
+    let later = leaves(&late.answer.body.value());
+    let old_names =
+        |values: &Vec<String>| values.iter().map(|it| it.matches(NAME_FROM).count()).sum::<usize>();
+    let is_reverted = |(path, values): &(Vec<String>, Vec<String>)| {
+        values.iter().any(|value| lost.iter().any(|name| value.contains(name)))
+            || later.get(path).is_some_and(|it| old_names(it) > old_names(values))
+    };
+    let reverted = leaves(&early.answer.body.value()).into_iter().filter(is_reverted);
+    reverted.map(|(path, _)| (late.step.request, path)).collect()
 }
 
 pub(super) fn mismatches(ours: &Trial, replay: &Trial) -> Vec<Mismatch> {

@@ -149,7 +149,7 @@ impl<'a, 't> Report<'a, 't> {
             keys,
         );
         anomaly.fault_at_commit = commits::cause(spec.file, case.trial);
-        if anomaly.fault_at_commit.is_some() {
+        if flaw != Flaw::StaleRead {
             anomaly.alternatives.extend(words::way_to_accept(spec, example));
         }
         if example.repaired_ns.is_some() {
@@ -167,7 +167,6 @@ impl<'a, 't> Report<'a, 't> {
         if let Proof::Recurred { tries, .. } = proof {
             anomaly.recurred = Some([tries.hits, tries.runs]);
             anomaly.race_requests = Some(case.trial.scenario().named(spec.file));
-            anomaly.alternatives.extend(words::way_to_accept(spec, example));
             anomaly.known_as = example.kind().1.map(|pair| spec.file.pair_name(pair));
             // A script can only time its requests.
             let is_timed = |it: &Suspect<'_>| it.kind() == example.kind() && !it.case.trial.was_held();

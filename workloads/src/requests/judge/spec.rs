@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ordeal_core::{HttpStatus, Share};
 
-use super::masked::{Mismatch, mismatches};
+use super::masked::{Mismatch, mismatches, reverted_names};
 use super::masks::{Field, Hidden, MASKED, Mask, WORD, differences, differing_fields, leaves};
 use super::resets;
 use crate::requests::answer::with_strings;
@@ -229,7 +229,10 @@ impl<'t> Specification<'t> {
         for due in &replay.early {
             let is_own = |it: &&Exchange| it.step == due.step && it.node == trial.early[0].node;
             match trial.late.iter().rfind(is_own) {
-                Some(own) if own.status() == due.status() => _ = self.compare(Moment::Late, own, due),
+                Some(own) if own.status() == due.status() => {
+                    self.compare(Moment::Late, own, due);
+                    self.unsteady.extend(reverted_names(trial, own).into_iter().map(Mismatch::RevertedName));
+                }
                 Some(own) if matches!(own.status(), Some(200..300 | 404 | 410)) => {
                     self.widenings += 1;
                     // A control may have lost its object to the load.
@@ -238,6 +241,15 @@ impl<'t> Specification<'t> {
                 _ => {}
             }
         }
+    }
+
+    /// A field of a late read that has gone back on a random name, which only its mask hides, and which no replay or
+    /// control does.
+    pub(super) fn reverted_name(&self, trial: &Trial, late: &Exchange) -> Option<Field> {
+        reverted_names(trial, late).into_iter().find(|field| {
+            matches!(self.hidden(Moment::Late, field.0).get(&field.1), Some(Hidden::Words | Hidden::Value))
+                && !self.unsteady.contains(&Mismatch::RevertedName(field.clone()))
+        })
     }
 
     /// Learns from two answers that should be the same. Returns the paths of the values that this has hidden.

@@ -11,7 +11,7 @@ use super::breakdown::Breakdown;
 use super::case::Fit;
 use super::evidence::Proof;
 use super::masked::Mismatch;
-use super::masks::{Hidden, MASKED};
+use super::masks::{Field, Hidden, MASKED};
 use super::rules::Flaw;
 use super::spec::{Moment, Specification, State};
 use super::suspect::{Suspect, Symptom};
@@ -154,6 +154,11 @@ pub(super) fn comparison<'t>(
             "In order, both `{}` requests return one new name, but here each has returned its own.",
             file.requests[write].name
         ),
+        Mismatch::RevertedName((read, path)) => format!(
+            "In `{}`, {} had a new value directly after the writes, which a later read no longer shows.",
+            file.requests[read].name,
+            written_path(&path)
+        ),
         Mismatch::ShiftedTime((read, path)) => format!(
             "In `{}`, the time {} lies more than a minute earlier or later than in order.",
             file.requests[read].name,
@@ -191,19 +196,24 @@ pub(super) fn way_to_accept<'t>(
     Suspect { case, symptom, .. }: &Suspect<'t>,
 ) -> Option<String> {
     let closest = case.differences(spec).into_iter().min_by_key(Vec::len).unwrap_or_default();
+    let is_within = |(read, path): &Field, (other, outer): &Field| read == other && path.starts_with(outer);
+    // A list that has lost its items differs in all their fields too.
+    let is_outermost = |it: &&Field| !closest.iter().any(|outer| outer != *it && is_within(it, outer));
+    let closest = Vec::from_iter(closest.iter().filter(is_outermost).cloned());
+    let has_other_effect = spec.changing().iter().any(|it| !closest.iter().any(|outer| is_within(it, outer)));
     let (directive, fields) = match symptom {
         Symptom::Repeat(repeat) => ("ignore", vec![repeat.field.clone()]),
         Symptom::NoOrder if closest.is_empty() => {
             match (case.decisive_mismatch(spec), case.reordered_list(spec)) {
-                (Some(Mismatch::ShiftedTime(field)), _) => ("ignore", vec![field]),
+                (Some(Mismatch::ShiftedTime(field) | Mismatch::RevertedName(field)), _) => {
+                    ("ignore", vec![field])
+                }
                 (Some(Mismatch::LostName(_) | Mismatch::TwoNames(_)), _) => return None,
                 (None, Some(list)) => ("unordered", vec![list]),
                 (None, None) => ("ignore", vec![case.misplaced_field(spec)?]),
             }
         }
-        Symptom::NoOrder if closest.len() <= 2 && spec.changing().iter().any(|it| !closest.contains(it)) => {
-            ("ignore", closest)
-        }
+        Symptom::NoOrder if closest.len() <= 2 && has_other_effect => ("ignore", closest),
         _ => return None,
     };
     let line = |(read, path): &(usize, Vec<String>)| {

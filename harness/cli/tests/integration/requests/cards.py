@@ -46,6 +46,8 @@ def read(name: str) -> Answer:
         shown["sums"] = [[CACHE.get(f"sum {name}", card["credit"])]]
     if "revisions" in TRAITS:
         shown["revision"] = CACHE.get(f"revision {name}", 0)
+    if {"codes", "bug-volatile-code"} & set(TRAITS):
+        shown["code"] = CACHE.get(f"code {name}", card["code"])
     if "noisy" in TRAITS:
         random.shuffle(shown["loads"])
         shown |= {"made": int(card["made"]), "old": time.time() - card["made"] > 1, "by": card["by"]}
@@ -85,9 +87,14 @@ def change(name: str, action: str, body: Any, request_id: str) -> Answer:
         if {"skips-numbers", "bug-reuses-numbers"} & set(TRAITS):
             first = 100 * (len(card["loads"]) - 1) if "skips-numbers" in TRAITS else 0
             card["loads"][-1]["number"] = CACHE[f"number {name}"] = CACHE.get(f"number {name}", first) + 1
+    answer = {"credit": card["credit"]}
+    if action == "close" and {"codes", "bug-volatile-code"} & set(TRAITS):
+        answer["code"] = CACHE[f"code {name}"] = uuid.uuid4().hex
+        if "codes" in TRAITS:
+            card["code"] = answer["code"]
     save(name, card)
     CACHE[f"revision {name}"] = CACHE.get(f"revision {name}", 0) + 1
-    return 200, {"credit": card["credit"]}
+    return 200, answer
 
 
 def write(name: str, action: str, body: Any, request_id: str) -> Answer:
@@ -138,7 +145,8 @@ class Handler(BaseHTTPRequestHandler):
             return 503, {}
         if self.path == "/cards":
             name = uuid.uuid4().hex
-            save(name, {"credit": 0, "closed": False, "loads": [], "seen": [], "made": time.time(), "by": PROCESS})
+            origin = {"made": time.time(), "by": PROCESS, "code": uuid.uuid4().hex}
+            save(name, {"credit": 0, "closed": False, "loads": [], "seen": []} | origin)
             return 201, {"id": name, "echo": self.headers["Cookie"]}
         _, _, name, *action = self.path.split("/")
         if action:
