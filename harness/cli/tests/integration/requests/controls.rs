@@ -92,7 +92,8 @@ fn a_limit_holds_with_one_request_at_a_time() {
     beside("oversold broken", &requests, audit)
         .exits(1)
         .says("passed-limit")
-        .says("One at a time: b → 200, then b → 200");
+        .says("One at a time: ")
+        .says("Result: $.stock is -1.");
     beside("oversold correct", &requests, "${audit% --keys*} --keys 200")
         .exits(0)
         .says("✓ No read passes the limit");
