@@ -24,7 +24,7 @@ use crate::history::HistoryJudged;
 pub fn request(workload: &str, invoke: &Event, output: Option<&Value>) -> Option<Request> {
     let exchange = http_exchange(workload, invoke, output)?;
     Some(Request {
-        operation: exchange.operation,
+        operation: exchange.operation.unwrap_or(&invoke.f).to_owned(),
         line: format!("{} {}", exchange.method, exchange.url),
         is_get: exchange.method == "GET",
         body: exchange.body,

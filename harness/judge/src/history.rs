@@ -170,11 +170,15 @@ const EXPLAINED: usize = 200;
 
 /// Disjoint ranges of indices or times, in order, that cover the cited events.
 pub(crate) fn around(cited: &BTreeSet<u64>, around: u64) -> Vec<(u64, u64)> {
+    merged(cited.iter().map(|index| (index.saturating_sub(around), index.saturating_add(around))))
+}
+
+/// Joins the ranges that touch. They must come in order.
+pub(crate) fn merged(all: impl IntoIterator<Item = (u64, u64)>) -> Vec<(u64, u64)> {
     let mut ranges: Vec<(u64, u64)> = Vec::new();
-    for index in cited {
-        let (first, last) = (index.saturating_sub(around), index.saturating_add(around));
+    for (first, last) in all {
         match ranges.last_mut().filter(|range| range.1.saturating_add(1) >= first) {
-            Some(range) => range.1 = last,
+            Some(range) => range.1 = last.max(range.1),
             None => ranges.push((first, last)),
         }
     }

@@ -175,7 +175,7 @@ mod tests {
     fn text(body: Value, response: Value, focus: Focus<'_>, room: usize) -> String {
         let history = history(&[(1, 0, "invoke", "submit"), (2, 0, "ok", "submit")]);
         let request = Request {
-            operation: "submit",
+            operation: "submit".to_owned(),
             line: "POST /trades/t1".to_owned(),
             is_get: false,
             body,

@@ -250,10 +250,9 @@ pub(crate) fn faults_in_words(judged: &Judged<'_>) -> Option<String> {
 
 /// `; longest: partition, 16.0 s`. A verdict says nothing about timeouts that are longer.
 pub(crate) fn longest_fault(judged: &Judged<'_>) -> Option<String> {
-    let mut faults = Timeline::of(&judged.history.events).faults;
-    faults.retain(|fault| fault.proved && fault.healing_ns != u64::MAX);
-    let (lasted_ns, kind) =
-        faults.iter().map(|it| (it.healing_ns.saturating_sub(it.in_force_ns), &it.fault)).max()?;
+    let mut faults = Timeline::of(&judged.history.events).lasting();
+    faults.retain(|fault| fault.proved && fault.to_ns != u64::MAX);
+    let (lasted_ns, kind) = faults.iter().map(|it| (it.to_ns.saturating_sub(it.from_ns), &it.fault)).max()?;
     Some(format!("; longest: {kind}, {:.1} s", lasted_ns as f64 / 1e9))
 }
 

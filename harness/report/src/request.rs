@@ -15,8 +15,8 @@ pub type Terms<'a> = &'a dyn Fn(&Event, Option<&Value>) -> Option<Request>;
 /// A request and its response.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Request {
-    /// The `operationId`.
-    pub operation: &'static str,
+    /// The `operationId`, or else the function in the history.
+    pub operation: String,
     /// Method and URL.
     pub line: String,
     /// Whether its method is `GET`.
@@ -55,7 +55,7 @@ impl Request {
     pub(crate) fn wording(&self, event: &Event, focus: Option<&str>) -> Wording {
         Wording {
             event: event.index,
-            operation: self.operation.to_owned(),
+            operation: self.operation.clone(),
             request: self.line.clone(),
             body: body_text(self.body_of(event), focus),
         }
@@ -85,7 +85,7 @@ mod tests {
         let log = Value::from_iter((0..500).map(|n| json!({ "machine": "m1", "request": format!("r{n}") })));
         let response = json!({ "node": "n1", "log": log });
         let request = Request {
-            operation: "log",
+            operation: "log".to_owned(),
             line: "GET /log".to_owned(),
             is_get: true,
             body: Value::Null,

@@ -67,12 +67,7 @@ impl Row {
             events: op.events().collect(),
             key: cut(&Vec::from_iter(own).join(", "), BODY_CHARS),
             keys,
-            // Without a contract, only the history has its name.
-            operation: translated
-                .map(|it| it.operation)
-                .filter(|it| *it != "request")
-                .unwrap_or(op.f())
-                .to_owned(),
+            operation: translated.map_or(op.f(), |it| &it.operation).to_owned(),
             request: match translated {
                 Some(it) => format!("{} {}", it.line, body_text(&it.body, None)),
                 None => body_text(op.input(), None),

@@ -13,8 +13,8 @@ use crate::use_cases::patterns::find_pattern;
 /// A request and its response, as far as the history has them.
 #[derive(Clone, Debug, PartialEq)]
 pub struct HttpExchange {
-    /// The `operationId`.
-    pub operation: &'static str,
+    /// The `operationId`, if a contract has it.
+    pub operation: Option<&'static str>,
     /// In upper case.
     pub method: String,
     /// Path and query.
@@ -36,13 +36,13 @@ pub fn http_request(workload: &str, invoke: &Event) -> Option<HttpExchange> {
     }
     let body = serde_json::from_slice(&wire::request(&op_of(invoke))).ok()?;
     let url = OP_PATH.to_owned();
-    Some(HttpExchange { operation: "op", method: "POST".to_owned(), url, body, response: Value::Null })
+    Some(HttpExchange { operation: None, method: "POST".to_owned(), url, body, response: Value::Null })
 }
 
 /// The requests that show the violation in a probe's event, each with its node and the size of its padded body.
 pub fn probe_requests(event: &Event) -> Vec<(String, HttpExchange, usize)> {
     let request = |(node, WholeRequest { method, url, body, body_bytes })| {
-        (node, HttpExchange { operation: "", method, url, body, response: Value::Null }, body_bytes)
+        (node, HttpExchange { operation: None, method, url, body, response: Value::Null }, body_bytes)
     };
     requests_of(event).into_iter().map(request).collect()
 }
@@ -55,7 +55,7 @@ fn op_of(invoke: &Event) -> Op {
 pub fn http_exchange(workload: &str, invoke: &Event, output: Option<&Value>) -> Option<HttpExchange> {
     if workload == requests::NAME {
         let (method, url, body, response) = requests::exchange(invoke, output)?;
-        return Some(HttpExchange { operation: "request", method, url, body, response });
+        return Some(HttpExchange { operation: None, method, url, body, response });
     }
     let use_case = find_pattern(workload)?.use_case;
     let op = op_of(invoke);
@@ -67,7 +67,7 @@ pub fn http_exchange(workload: &str, invoke: &Event, output: Option<&Value>) -> 
     let Value::Object(mut fields) = exchange.request else { return None };
     let (method, url) = Contract::of(workload)?.request_line(exchange.operation, &mut fields)?;
     Some(HttpExchange {
-        operation: exchange.operation,
+        operation: Some(exchange.operation),
         method,
         url,
         body: if fields.is_empty() { Value::Null } else { fields.into() },

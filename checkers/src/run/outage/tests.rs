@@ -59,6 +59,32 @@ fn an_outage_beyond_the_limit_is_a_violation_that_cites_its_fault() {
 }
 
 #[test]
+fn an_outage_counts_for_the_next_fault_from_its_start() {
+    let mut events = out(3, 3_000, 7_500).events;
+    let paused = FaultReport { fault: "pause".to_owned(), proved: true, ..FaultReport::default() };
+    events.extend([
+        HarnessEvent::Inject { fault: paused.fault.clone(), args: json!({}) }.at(5_200_000_000),
+        HarnessEvent::Injected(paused.clone()).at(5_200_000_000),
+        HarnessEvent::Heal { fault: paused.fault.clone() }.at(7_000_000_000),
+        HarnessEvent::Healed(paused).at(7_000_000_000),
+    ]);
+    events.sort_by_key(|event| event.time);
+    let by_fault = &Outage::new(None).check(&numbered(events)).measurements["by_fault"];
+    let shares = [0, 1].map(|at| json!([by_fault[at]["outage_ms"], by_fault[at]["recovery_ms"]]));
+    assert_eq!(shares, [json!([2_200.0, 200.0]), json!([2_300.0, 500.0])]);
+}
+
+#[test]
+fn the_slowest_operation_may_be_one_that_timed_out() {
+    let mut history =
+        lasting(out(0, 0, 0), |node, at_ms| if (node, at_ms) == (0, 3_500) { 2_000 } else { 5 });
+    let timeout = history.events.iter_mut().find(|it| it.kind == EventKind::Ok && it.time == 5_500_000_000);
+    timeout.unwrap().kind = EventKind::Info;
+    let figures = &Outage::new(None).check(&history).measurements["inside_faults"];
+    assert_eq!((&figures["latency_ms_p99"], &figures["latency_ms_max"]), (&json!(5.0), &json!(2_000.0)));
+}
+
+#[test]
 fn usual_failures_are_not_an_outage() {
     let refused = history(|_, at_ms| if at_ms % 30 == 0 { EventKind::Ok } else { EventKind::Fail });
     assert_eq!(Outage::new(Some(1)).check(&refused).verdict, Verdict::Valid);

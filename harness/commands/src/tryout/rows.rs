@@ -212,8 +212,13 @@ mod tests {
 
     fn failed(why: &str) -> Tried {
         let line = "GET /machines/m1".to_owned();
-        let request =
-            Request { operation: "machine", line, is_get: true, body: Value::Null, response: Value::Null };
+        let request = Request {
+            operation: "machine".to_owned(),
+            line,
+            is_get: true,
+            body: Value::Null,
+            response: Value::Null,
+        };
         let op = Op::new("read", Key::Text("m1".to_owned()), Value::Null);
         let mut tried = Tried::default();
         tried.note(op, Some(request), Outcome::Fail(why.into()), Duration::ZERO);

@@ -22,7 +22,7 @@ pub(super) fn restate(anomaly: &mut Anomaly, cited: &[Operation<'_>], terms: Ter
     });
     let headline = format!(
         "{} with `{actual}`, but {} with `{expected}`, after everything was healed.",
-        asked.did("answered", odd.operation),
+        asked.did("answered", &odd.operation),
         Vec::from_iter(majority.iter().map(|at| reads[*at].0.place())).join(", "),
     );
     anomaly.message =

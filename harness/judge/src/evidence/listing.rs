@@ -7,7 +7,7 @@ use std::path::Path;
 use ordeal_core::{HarnessEvent, History, Judgement};
 use ordeal_formats::ReadOptions;
 
-use crate::history::{HistoryJudged, around, cited, is_within, read_again};
+use crate::history::{HistoryJudged, around, cited, is_within, merged, read_again};
 
 /// The most events listed, unless there are very many violations or faults.
 const EVENTS_MAX: u64 = 20_000;
@@ -61,7 +61,7 @@ fn ranges(groups: &[BTreeSet<u64>], all: u64, limit: u64) -> Vec<(u64, u64)> {
             radius = radius * 9 / 10;
         }
     };
-    around(&groups.iter().flat_map(widest).flat_map(|(first, last)| first..=last).collect(), 0)
+    merged(BTreeSet::from_iter(groups.iter().flat_map(widest)))
 }
 
 #[cfg(test)]

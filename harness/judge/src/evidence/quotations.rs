@@ -13,7 +13,7 @@ pub(super) const CHARS: usize = 120;
 pub(super) struct Quotations {
     whole: Vec<Quotation>,
     /// Functions of the history, each with its `operationId`.
-    names: Vec<(String, &'static str)>,
+    names: Vec<(String, String)>,
     /// Outputs that are recorded as tuples, each with the fields of its response.
     tuples: Vec<(String, String)>,
 }
@@ -39,7 +39,7 @@ impl Quotations {
 
     /// Adds an operation as the history has it: its function, alone or with its input or output.
     pub(super) fn add_recorded(&mut self, op: &Operation<'_>, request: &Request) {
-        self.names.push((op.f().to_owned(), request.operation));
+        self.names.push((op.f().to_owned(), request.operation.clone()));
         if let Some(tuple) =
             op.output().filter(|output| output.get(1).is_some() && !request.response.is_null())
         {
@@ -121,7 +121,7 @@ fn news(request: &Request) -> Value {
 
 /// `goal {away: 0, home: 1} → {sequence: 1}`.
 pub(super) fn caption(request: &Request) -> String {
-    let mut text = request.operation.to_owned();
+    let mut text = request.operation.clone();
     for (separator, body) in [(" ", &request.body), (" → ", &news(request))] {
         if has_content(body) {
             text.extend([separator, &abridged(body, None, CHARS)]);

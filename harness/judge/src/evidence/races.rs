@@ -69,7 +69,7 @@ fn recorded<'e>(end: &Event, events: &'e [Event], terms: Terms<'_>) -> Option<Re
         .filter(|event| event.kind == EventKind::Invoke && event.process.client().is_some());
     let second = invocations.next()?;
     let invocations = [invocations.next()?, second];
-    let name = |invoke: &Event| terms(invoke, None).map_or(&*invoke.f, |it| it.operation).to_owned();
+    let name = |invoke: &Event| terms(invoke, None).map_or_else(|| invoke.f.to_string(), |it| it.operation);
     Some(Recorded { race: HeldRace::of(&schedule, invocations.map(name))?, invocations })
 }
 

@@ -20,7 +20,13 @@ fn terms(invoke: &Event, output: Option<&Value>) -> Option<Request> {
     let (operation, method) = if invoke.f == "read" { ("standing", "GET") } else { ("goal", "PUT") };
     let line = format!("{method} /matches/{}", invoke.key.as_ref()?);
     let response = output.map_or(Value::Null, named);
-    Some(Request { operation, line, is_get: method == "GET", body: named(&invoke.value), response })
+    Some(Request {
+        operation: operation.to_owned(),
+        line,
+        is_get: method == "GET",
+        body: named(&invoke.value),
+        response,
+    })
 }
 
 /// Operations in the final phase, a second apart, each on a node of its own.

@@ -61,7 +61,7 @@ impl Run {
         let mut text = String::new();
         for event in &self.events {
             let request = self.key.map(|_| Request {
-                operation: "copies",
+                operation: "copies".to_owned(),
                 line: "GET /copies".to_owned(),
                 is_get: true,
                 body: Value::Null,

@@ -12,10 +12,13 @@ fn each_fault_has_one_span_and_its_operations_however_long_the_run_is() {
     ordeal_testing::need_namespaces();
     let dir = Folder::new();
     let faults = "partition at 2s for 1s; kill at 5s for 1s; pause at 9s for 1s";
-    dir.call(&format!("run patients --faults '{faults}' --for 12s --rate 1500 --out run")).exits(0);
+    let printed =
+        dir.call(&format!("run patients --faults '{faults}' --for 12s --rate 1500 --out run")).exits(0);
     let history = History::parse(&dir.read("run/history.jsonl")).unwrap();
     let windows = Timeline::of(&history.events).lasting();
     assert_eq!(windows.len(), 3);
+    let (longest_ns, kind) = windows.iter().map(|it| (it.to_ns - it.from_ns, &it.fault)).max().unwrap();
+    printed.says(&format!("longest: {kind}, {:.1} s", longest_ns as f64 / 1e9));
 
     let browser = Browser::start(1280, false);
     browser.open(&dir.path("run/report.html"));

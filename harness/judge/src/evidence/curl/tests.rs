@@ -26,7 +26,7 @@ const HOSTILE: [&str; 13] = [
 ];
 
 fn request(url: String, body: Value) -> HttpExchange {
-    HttpExchange { operation: "put", method: "PUT".to_owned(), url, body, response: Value::Null }
+    HttpExchange { operation: None, method: "PUT".to_owned(), url, body, response: Value::Null }
 }
 
 /// The first line and the body of the next request.
