@@ -104,8 +104,8 @@ pub(crate) struct RunArgs {
     /// it passes or the time is up; may be repeated
     #[arg(long, value_name = "COMMAND")]
     pub(crate) check: Vec<String>,
-    /// Run this plan.json; other options override it. Its faults stay unless `--faults` is given. For a plan from
-    /// another machine, `--target` names the manifest on this one
+    /// Run this plan.json; most other options override it. Its faults stay unless `--faults` is given. For a plan
+    /// from another machine, `--target` names the manifest on this one
     #[arg(long, value_name = "FILE", conflicts_with_all = ["workload", "upgrade", "roll_back"])]
     pub(crate) plan: Option<PathBuf>,
     /// Ask whether the violation of this run is gone: try only the faults or the races that led to it, many times

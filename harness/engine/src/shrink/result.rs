@@ -89,7 +89,7 @@ pub(super) fn write(finished: &Finished<'_>, events: &Events) -> Result<Smallest
         None => format!(" at --speed {speed}; not yet repeated at normal speed"),
     };
     let first = format!("{faults}: {share} runs fail with `{anomaly}`{speeds}.");
-    let mut text = format!("{first}\n{}; {}\n", share.in_words(), plan_size(&plan));
+    let mut text = format!("{first}\nThe failure rate is {}; {}\n", share.in_words(), plan_size(&plan));
     let bound = finished.shrinker.settings().bound;
     let shortfall = shortfall(best.measured.share(), bound);
     if let Some(why) = &shortfall {

@@ -115,8 +115,13 @@ fn remedy_for_faults(missing: &[MissingFault], are_defaults: bool) -> String {
         }
     }
     if !not_allowed.is_empty() {
-        let list = if are_defaults { "the manifest's `survives`" } else { "`--faults`" };
-        reasons.insert(0, format!("list `{}` in {list}, without arguments", not_allowed.join(", ")));
+        let names = not_allowed.join(", ");
+        let remedy = if are_defaults {
+            format!("put `survives = \"all, {names}\"` into the manifest, or give `--faults 'all, {names}'`")
+        } else {
+            format!("list `{names}` in `--faults`, without arguments")
+        };
+        reasons.insert(0, remedy);
     }
     reasons.join("; ")
 }

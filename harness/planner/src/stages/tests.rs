@@ -232,7 +232,7 @@ fn named_faults_may_exceed_what_the_system_survives() {
     assert_eq!(kinds(&named, "outage"), ["kill"]);
     assert_eq!(named.settings.unclaimed.unwrap(), ["kill"]);
     let default = plan(&replicas(), "survives = 'kill'", |_| {});
-    assert!(remedy(&default, "long-partition").unwrap().contains("partition` in the manifest's `survives`"));
+    assert!(remedy(&default, "long-partition").unwrap().contains(r#"partition"` into the manifest"#));
     assert!(default.faults_skipped["pause"].contains("`survives`"));
 }
 

@@ -23,16 +23,14 @@ const CONTRACT_INDENT: &str = "    ";
 struct Row {
     sentence: &'static str,
     anomalies: BTreeSet<&'static str>,
-    cause: String,
 }
 
 fn rows(rules: impl IntoIterator<Item = &'static Rule>) -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
-    for rule @ &Rule { sentence, anomalies, .. } in rules {
-        let cause = rule.usual_cause().all;
+    for &Rule { sentence, anomalies, .. } in rules {
         match rows.iter_mut().find(|row| row.sentence == sentence) {
             Some(row) => row.anomalies.extend(anomalies),
-            None => rows.push(Row { sentence, anomalies: anomalies.iter().copied().collect(), cause }),
+            None => rows.push(Row { sentence, anomalies: anomalies.iter().copied().collect() }),
         }
     }
     rows
@@ -43,14 +41,11 @@ impl Row {
         code_list(self.anomalies.iter().copied())
     }
 
-    /// The rule, its anomalies and their usual cause. Some rules of crash tests have neither of these.
+    /// The rule and its anomalies. Some rules of crash tests have no anomaly.
     fn text(&self) -> String {
         let mut text = format!("**{}**", self.sentence);
         if !self.anomalies.is_empty() {
             text += &format!(" ({})", self.names());
-        }
-        if !self.cause.is_empty() {
-            text += &format!(". Usual cause: {}", self.cause);
         }
         text + "."
     }
