@@ -92,7 +92,8 @@ impl HttpClient {
 
     /// Calls the node `localhost`, which is the one name that development settings of frameworks allow, and sends the
     /// headers that editors and curl add.
-    pub(crate) fn like_an_editor(self) -> Self {
+    #[must_use]
+    pub fn like_an_editor(self) -> Self {
         let host = HeaderValue::try_from(local_host(self.base.port())).unwrap_or(self.host);
         HttpClient { host, defaults: &[("accept", "*/*"), ("user-agent", "ordeal")], ..self }
     }

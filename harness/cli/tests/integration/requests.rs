@@ -383,6 +383,13 @@ fn an_unheard_answer_is_doubted_in_a_load_with_faults() {
 }
 
 #[test]
+fn a_server_is_asked_whether_it_is_ready_with_the_host_of_its_requests() {
+    let folder = folder();
+    folder.replace("target.toml", "nodes = 1", "nodes = 1\nready = '/health'");
+    folder.call("target check .").exits(0);
+}
+
+#[test]
 fn the_host_of_the_url_is_sent_as_it_was_written() {
     beside(&folder(), "numeric-host", &RUN.replace("localhost", "127.0.0.1")).exits(0);
     beside(&folder(), "numeric-host", RUN).logs("It was POST /cards").logs("`# @header Host: NAME`");

@@ -126,6 +126,8 @@ class Handler(BaseHTTPRequestHandler):
     def route(self, body: Any) -> Answer:
         if self.headers["Host"] != ("127.0.0.1:8000" if "numeric-host" in TRAITS else "localhost:8000"):
             return 400, {"error": "this host is not allowed"}
+        if self.path == "/health":
+            return 200, {}
         if "slow-writes" in TRAITS and self.command == "POST":
             with ONE_THREAD:
                 time.sleep(0.25)
