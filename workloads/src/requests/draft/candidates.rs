@@ -187,14 +187,14 @@ impl<'d> Candidates<'_, 'd> {
         if is_edit && !fields.is_empty() {
             edits(&plain, &fields, optional_version)
         } else {
-            self.actions(plain, schema, &fields)
+            self.actions(&plain, schema, &fields)
         }
     }
 
     /// The recipes of a write that edits no optional field.
     fn actions(
         &self,
-        plain: Recipe<'d>,
+        plain: &Recipe<'d>,
         schema: &Node<'d>,
         fields: &[(&'d str, Node<'d>)],
     ) -> Vec<Recipe<'d>> {
@@ -296,7 +296,7 @@ fn edits<'d>(
         let single = Recipe { optional: vec![name], ..plain.clone() };
         match choices(schema) {
             count @ 2.. if is_state(name) => {
-                all.extend((0..count).map(|at| Recipe { choice: Some(at), ..single.clone() }))
+                all.extend((0..count).map(|at| Recipe { choice: Some(at), ..single.clone() }));
             }
             _ => all.push(single),
         }

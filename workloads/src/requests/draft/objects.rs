@@ -55,6 +55,8 @@ pub(super) struct Objects<'d> {
     pub(super) outcomes: Vec<Outcome>,
     /// `None` while it is being made, and if that has failed.
     made: BTreeMap<&'d Shape<'d>, Option<Object>>,
+    /// The setups of each creator. It may serve several paths, and must not be sent twice with one key.
+    accepted: BTreeMap<usize, Vec<Step>>,
     chain: usize,
     /// Each has one instance of every object. In the second, a global id differs from a number within the parent.
     pub(super) scouts: [Instance; 2],
@@ -64,7 +66,16 @@ impl<'d> Objects<'d> {
     pub(super) fn new(catalog: &'d Catalog<'d>, sender: Sender<'d>, names: Names) -> Self {
         let scouts = [sender.instance(), sender.instance()];
         let outcomes = catalog.outcomes.clone();
-        Objects { catalog, sender, names, outcomes, made: BTreeMap::new(), chain: 0, scouts }
+        Objects {
+            catalog,
+            sender,
+            names,
+            outcomes,
+            made: BTreeMap::new(),
+            accepted: BTreeMap::new(),
+            chain: 0,
+            scouts,
+        }
     }
 
     pub(super) fn record(&mut self, operation: usize, outcome: Outcome) {
@@ -132,8 +143,12 @@ impl<'d> Objects<'d> {
             Some(parent) => self.make(parent).ok_or(no_object.clone())?,
             None => Object::default(),
         };
-        let name = self.names.fresh(&[&resource.noun]);
-        let setups = self.accepted_setups(&name, resource.shape, creator, &parent)?;
+        let setups = match self.accepted.get(&creator.index) {
+            Some(setups) => setups.clone(),
+            None => self.accepted_setups(resource, creator, &parent)?,
+        };
+        self.accepted.insert(creator.index, setups.clone());
+        let name = setups[setups.len() - 1].name.clone();
         self.sender.prepare(&mut self.scouts[1], &setups).map_err(|it| Outcome::Refused(it.quote))?;
         let mut values = parent.values;
         values.truncate(holes(collection(resource.shape)));
@@ -158,11 +173,11 @@ impl<'d> Objects<'d> {
     /// An error often names a field that the document has forgotten to require. Examples are the last resort.
     fn accepted_setups(
         &mut self,
-        name: &str,
-        shape: &Shape<'d>,
+        Resource { shape, noun, .. }: &Resource<'d>,
         creator: &Operation<'d>,
         parent: &Object,
     ) -> Result<Vec<Step>, Outcome> {
+        let name = &self.names.fresh(&[noun]);
         let setups_of = |objects: &mut Self, recipe: &Recipe<'d>| {
             let mut setups = parent.setups.clone();
             let body = objects.body(creator, shape, recipe, &mut setups)?;

@@ -11,7 +11,7 @@ const OTHER_HOST: &str = "hook webhook mirror migrate migration import export sy
 const ADDRESS: &str =
     "url uri host hostname endpoint addr address webhook website email callback remote server phone";
 const ADDRESS_FORMATS: [&str; 8] = ["uri", "url", "iri", "email", "idn-email", "hostname", "ipv4", "ipv6"];
-const GUARDED: &str = "assignee private visibility visible public";
+const GUARDED: &str = "assignee private visibility visible public priority sort";
 const ID: &str = "id uuid guid pk";
 /// A number with such a name is an id too, or a place that another object must leave.
 const REFERENCE: &str =

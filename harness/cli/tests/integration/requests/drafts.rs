@@ -117,7 +117,7 @@ impl Shop {
             _ if path.starts_with("/v1/orders") => {
                 self.answer_for_orders(method, &Vec::from_iter(path.split('/').skip(3)), &body)
             }
-            _ => self.answer(method, path, &body),
+            _ => self.answer(method, &path.replace("/legacy", ""), &body),
         };
         let text = answer.as_str().map_or(answer.to_string(), str::to_owned);
         let headers = format!("location: /openapi\r\nconnection: close\r\ncontent-length: {}", text.len());
@@ -193,9 +193,28 @@ fn a_write_is_drafted_if_it_needs_others_first_or_shows_late_or_elsewhere() {
     assert!(folder.read(&format!("{drafts}/writes.json")).contains(r#""is_split": true"#));
     assert!(lines.contains("### post-archive\n"), "an action of the parent: {lines}");
     assert!(!lines.contains("@once"), "each key has its own order: {lines}");
-    for displacing in ["activate", "active", "position", r#""is_live":true"#] {
+    for displacing in ["activate", "active", "position", "priority", r#""is_live":true"#] {
         assert!(shop.lock().unwrap().writes.iter().all(|it| !it.contains(displacing)), "{displacing}");
     }
+}
+
+#[test]
+fn one_creation_serves_each_path_of_its_object() {
+    let (url, _) = start();
+    let item = json!({ "responses": { "200": { "$ref": "#/item" } } });
+    let mut post = item.clone();
+    post["requestBody"]["content"]["application/json"]["schema"] = json!({ "properties": { "name": {} } });
+    let on_item = json!({ "get": item, "delete": {} });
+    let document = json!({
+        "openapi": "3.1.0",
+        "paths": { "/v1/items": { "post": post }, "/v1/items/{item}": on_item, "/v1/legacy/items/{item}": on_item },
+        "item": { "links": { "get": { "parameters": { "item": "$response.body#/ref" } } } },
+    });
+    let folder = Folder::with(&[("login.http", LOGIN), ("api.json", &document.to_string())]);
+    folder
+        .call(&format!("target check --requests api.json --requests login.http --url {url}"))
+        .exits(0)
+        .begins("2 of 3 writes drafted");
 }
 
 #[test]

@@ -22,6 +22,7 @@ paths:
                 frozen: {}
                 is_live: { type: boolean }
                 paused: { type: boolean }
+                priority: { type: integer }
                 status: { enum: [open, active, held] }
                 version: { type: integer }
   /orders/{order}/activate: { post: {} }
