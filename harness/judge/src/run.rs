@@ -79,7 +79,7 @@ pub(crate) fn conclude(
     mut file: HistoryJudged,
 ) -> RunJudged {
     let judgement = decide(dir, checkers, &mut file, Stage::Ended);
-    explain(dir, plan, checkers, file, judgement)
+    explain(dir, plan, checkers, file, judgement, true)
 }
 
 /// Adds what reports show to a verdict, without changing that.
@@ -89,12 +89,13 @@ pub(crate) fn explain(
     checkers: &RunCheckers<'_>,
     mut file: HistoryJudged,
     mut judgement: Judgement,
+    drawn: bool,
 ) -> RunJudged {
     // The contract of a use case says which of its errors are definite, and so do replays.
     if find_pattern(&plan.workload).is_none() && !checkers.workload.properties(&plan).judges_by_replay {
         wrong_failures::note(dir, checkers.workload, &checkers.workload_plan, &mut judgement.findings);
     }
-    add_evidence(&dir.history(), &OPTIONS, Some(&plan.workload), &mut judgement, &mut file, true);
+    add_evidence(&dir.history(), &OPTIONS, Some(&plan.workload), &mut judgement, &mut file, drawn);
     ordeal_report::note_faults(&mut judgement, &file.history);
     let mut kinds = plan.all_fault_kinds();
     // The plan lacks the faults that were requested, and that of a failed suite has only the guilty ones.

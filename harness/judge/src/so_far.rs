@@ -93,7 +93,7 @@ fn read_so_far(
         config.progress.warn(&unserved.summary);
     }
     let has_news = judgement.findings.iter().any(|finding| !finding.anomalies.is_empty());
-    Ok(has_news.then(|| explain(dir, plan.clone(), &checkers, file, judgement)))
+    Ok(has_news.then(|| explain(dir, plan.clone(), &checkers, file, judgement, false)))
 }
 
 /// The sentence of the first rule that this finding has broken.

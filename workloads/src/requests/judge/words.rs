@@ -201,6 +201,7 @@ pub(super) fn way_to_accept<'t>(
     let is_outermost = |it: &&Field| !closest.iter().any(|outer| outer != *it && is_within(it, outer));
     let closest = Vec::from_iter(closest.iter().filter(is_outermost).cloned());
     let has_other_effect = spec.changing().iter().any(|it| !closest.iter().any(|outer| is_within(it, outer)));
+    let is_part = closest.len() <= 2 && closest.iter().all(|(_, path)| !path.is_empty());
     let (directive, fields) = match symptom {
         Symptom::Repeat(repeat) => ("ignore", vec![repeat.field.clone()]),
         Symptom::NoOrder if closest.is_empty() => {
@@ -213,7 +214,7 @@ pub(super) fn way_to_accept<'t>(
                 (None, None) => ("ignore", vec![case.misplaced_field(spec)?]),
             }
         }
-        Symptom::NoOrder if closest.len() <= 2 && has_other_effect => ("ignore", closest),
+        Symptom::NoOrder if is_part && has_other_effect => ("ignore", closest),
         _ => return None,
     };
     let line = |(read, path): &(usize, Vec<String>)| {

@@ -13,7 +13,7 @@ use super::timing::Aim;
 use crate::requests::judge::analysis::Analysis;
 use crate::requests::judge::pairs;
 use crate::requests::terms::RACES_MIN;
-use crate::requests::trial::{Purpose, Sequence, Trials};
+use crate::requests::trial::{Purpose, Sequence, Trial};
 
 /// The timed races of each pair in the first round.
 const FIRST_RACES: usize = 3;
@@ -125,11 +125,17 @@ fn shortfalls(analysis: &Analysis<'_>) -> Vec<([usize; 2], usize, usize)> {
 
 /// How many pairs are done, and how long the others will take at the pace so far.
 pub(super) fn progress(analysis: &Analysis<'_>) -> String {
-    let Trials { all: keys, now_ns, .. } = analysis.trials;
+    let keys = &analysis.trials.all;
+    // A key counts until the next begins, but not while other files have their turn.
+    let own_ns = |pair: &[Trial]| {
+        let first_ns = pair[0].exchanges().next().map_or(pair[0].began_ns, |it| it.began_ns);
+        pair[1].began_ns.saturating_sub(pair[0].began_ns).min(pair[0].busy_until_ns.saturating_sub(first_ns))
+    };
+    let spent_ns: u64 = keys.windows(2).map(own_ns).sum();
     let all = pairs::races(analysis).len();
     let open = shortfalls(analysis);
     let races: usize = open.iter().map(|(.., lacking)| lacking).sum();
-    let left = Duration::from_nanos(now_ns / keys.len().max(1) as u64 * races as u64);
+    let left = Duration::from_nanos(spent_ns / keys.len().max(1) as u64 * races as u64);
     format!("racing; {} of {all} pairs are done, about {} s left", all - open.len(), left.as_secs() + 1)
 }
 
