@@ -73,9 +73,9 @@ impl IndexRow {
 
 /// On a narrow screen, each run is a paragraph: what was found begins a new line.
 const STYLE: &str = "\
-td,th{border-bottom:1px solid #8884}select,input{font:inherit;margin:0 .8rem .8rem 0}td:not(:nth-child(5)){overflow-wrap:normal}\
+td,th{border-bottom:1px solid #8884}select,input{font:inherit;max-width:100%;margin:0 .8rem .8rem 0}td:not(:nth-child(5)){overflow-wrap:normal}\
 @media(max-width:640px){thead{display:none}tr:not([hidden]){display:block;padding:.5rem 0;border-bottom:1px solid #8884}\
-td{display:inline;border:0}td:nth-child(5){display:block}}";
+td:nth-child(n){display:inline;border:0;overflow-wrap:anywhere}td:nth-child(5){display:block}}";
 
 /// Filters the rows.
 const SCRIPT: &str = "\

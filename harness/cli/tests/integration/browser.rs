@@ -266,3 +266,29 @@ fn an_empty_history_and_the_list_of_runs_are_displayed() {
     assert_eq!(browser.ask(broken), 0);
     browser.is_in_order();
 }
+
+#[test]
+#[ignore = "long"]
+fn an_undecided_run_a_campaign_and_the_list_of_runs_fit_a_phone() {
+    let dir = Folder::new();
+    let browser = Browser::start(375, false);
+    browser.open(&run(&dir, "undecided", "--for 300ms --max-outage 5s", 3));
+    browser.wait_for(AXIS_IS_THERE);
+    browser.is_in_order();
+    assert_eq!(browser.ask("return document.body.innerText.includes('--max-outage')"), true);
+
+    run(&dir, "bad", "--for 1s --rate 2000 --bug stale-read", 1);
+    dir.call("repeat bad --runs 2 --out again").exits(1);
+    browser.open(&dir.path("again/report.html"));
+    browser.is_in_order();
+
+    // A target may be a long path.
+    dir.call("run register --target memory --for 200ms").exits(0);
+    browser.open(&dir.path("results/index.html"));
+    browser.ask("document.querySelectorAll('option, td').forEach(one => one.append('a'.repeat(80)))");
+    browser.is_in_order();
+    assert_eq!(
+        browser.ask("return document.querySelector('tbody tr').getBoundingClientRect().right <= innerWidth"),
+        true
+    );
+}

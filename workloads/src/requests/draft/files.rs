@@ -7,11 +7,23 @@ use super::objects::Objects;
 use super::outcome::Outcome;
 use super::step::one_line;
 use super::trial::{Trial, Tried};
-use super::{Draft, Login};
 use crate::requests::file::Kind;
+use crate::requests::file::login::Login;
 
 /// An object with more writes gets several files, because pairs grow with the square of their number.
 const WRITES_PER_FILE_MAX: usize = 12;
+
+/// A file of requests, without its login.
+#[derive(Debug)]
+pub struct Draft {
+    /// The name of its object.
+    pub(super) name: String,
+    pub(super) text: String,
+    /// The position of the operation and the name of each setup and write.
+    pub(super) requests: Vec<(usize, String)>,
+    /// The operations of its writes, if its object has further files.
+    pub(super) split: Vec<usize>,
+}
 
 /// An object's files, without their names. The first has the writes that have failed, as comments.
 pub(super) fn files(
@@ -50,7 +62,8 @@ pub(super) fn files(
         if outcome == Outcome::Drafted {
             let racing = steps.iter().filter(|it| matches!(it.kind, Kind::Setup | Kind::Write));
             let requests = racing.map(|it| (it.operation, it.name.clone())).collect();
-            let split = writes.iter().map(|it| it.step.operation).filter(|_| count > 1).collect();
+            let split =
+                if count > 1 { writes.iter().map(|it| it.step.operation).collect() } else { Vec::new() };
             drafts.push(Draft { name: String::new(), text: text.trim_start().to_owned(), requests, split });
         }
     }

@@ -26,6 +26,7 @@ use serde_json::Value;
 
 use self::catalog::Catalog;
 use self::document::Operation;
+pub use self::files::Draft;
 use self::files::files;
 use self::objects::Objects;
 pub use self::outcome::{DraftError, Outcome, Skip, Write, share};
@@ -38,18 +39,6 @@ use super::live::probe::Probe;
 
 /// The file beside the drafts that has all writes.
 pub(super) const WRITES: &str = "writes.json";
-
-/// A file of requests, without its login.
-#[derive(Debug)]
-pub struct Draft {
-    /// The name of its object.
-    name: String,
-    text: String,
-    /// The position of the operation and the name of each setup and write.
-    requests: Vec<(usize, String)>,
-    /// The operations of its writes, if its object has further files.
-    split: Vec<usize>,
-}
 
 /// The result of [`draft`].
 #[derive(Debug, Default)]
