@@ -183,11 +183,7 @@ impl Disks {
         });
         let directories =
             Vec::from_iter(cluster.spec().nodes.iter().map(|it| it.data_dir.clone()).zip(setups));
-        let count = directories.len() as u64;
-        let (before, now) = raise_file_limit(count)?;
-        if let Some(warning) = few_files(count, before, now) {
-            cluster.warn(&warning);
-        }
+        raise_file_limit(directories.len() as u64)?;
         let disks = blocking(move || mount_each(directories, recorder.as_ref())).await??;
         *lock(&self.mounted) = disks;
         Ok(())
@@ -236,6 +232,12 @@ impl Disks {
     pub(crate) async fn unmount_all(&self, cluster: &dyn Cluster) -> Result<(), String> {
         let _busy = self.busy.lock().await;
         self.note_calls(cluster);
+        if fs::HAS_RUN_OUT_OF_FILES.swap(false, Ordering::Relaxed) {
+            cluster.warn(
+                "a node got EMFILE, because with disk faults all nodes share Ordeal's hard limit on open files: \
+                 raise that with `ulimit -Hn`",
+            );
+        }
         let mounted = std::mem::take(&mut *lock(&self.mounted));
         // An entrypoint prepares the volumes of an image, whether or not the node uses them.
         let is_unused = |(node, disk): &(usize, &Arc<Disk>)| {
@@ -289,22 +291,9 @@ fn files_needed(nodes: u64, limit: u64) -> u64 {
 }
 
 /// Raises the harness's limit on open files to the hard limit, or above if more are needed and that is permitted.
-/// Returns the previous limit and the new one.
-fn raise_file_limit(nodes: u64) -> Result<(u64, u64), String> {
+fn raise_file_limit(nodes: u64) -> Result<(), String> {
     let fail = |e| format!("cannot raise the limit of open files: {e}");
-    let set = |limit| setrlimit(Resource::RLIMIT_NOFILE, limit, limit).map(|()| limit);
+    let set = |limit| setrlimit(Resource::RLIMIT_NOFILE, limit, limit);
     let (before, hard) = getrlimit(Resource::RLIMIT_NOFILE).map_err(fail)?;
-    let now = set(hard.max(files_needed(nodes, before))).or_else(|_| set(hard)).map_err(fail)?;
-    Ok((before, now))
-}
-
-/// The warning if nodes may run out of files before they reach their own limit.
-fn few_files(nodes: u64, limit: u64, now: u64) -> Option<String> {
-    let needed = files_needed(nodes, limit);
-    (now < needed).then(|| {
-        format!(
-            "with disk faults, the {nodes} nodes can only open about {now} files in total, although each has a limit \
-             of {limit}: if one gets EMFILE, raise the hard limit to {needed} (`ulimit -Hn {needed}`)"
-        )
-    })
+    set(hard.max(files_needed(nodes, before))).or_else(|_| set(hard)).map_err(fail)
 }

@@ -20,6 +20,8 @@ pub(crate) struct MockCluster {
     pub(crate) failing: Vec<(ActionPart, usize)>,
     /// The nodes that are not ready.
     pub(crate) unready: Vec<usize>,
+    /// The names of the events that were recorded.
+    pub(crate) notes: Mutex<Vec<&'static str>>,
 }
 
 impl MockCluster {
@@ -31,7 +33,13 @@ impl MockCluster {
             NodeSpec { index, ip, data_dir: home.join(&id).join("data"), id }
         };
         let spec = ClusterSpec { nodes: (0..5).map(node).collect(), founders: 5, clients: ip };
-        MockCluster { spec, acts: Mutex::default(), failing: Vec::new(), unready: Vec::new() }
+        MockCluster {
+            spec,
+            acts: Mutex::default(),
+            failing: Vec::new(),
+            unready: Vec::new(),
+            notes: Mutex::default(),
+        }
     }
 
     /// The parts of actions that were run since the last call.
@@ -67,7 +75,9 @@ impl Cluster for MockCluster {
         PathBuf::new()
     }
 
-    fn note(&self, _: &'static str, _: Value) {}
+    fn note(&self, name: &'static str, _: Value) {
+        lock(&self.notes).push(name);
+    }
 
     fn expect_death(&self, _: usize) {}
 

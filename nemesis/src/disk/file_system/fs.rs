@@ -109,11 +109,17 @@ macro_rules! refuse {
 }
 refuse!(ReplyAttr ReplyCreate ReplyData ReplyDirectory ReplyEmpty ReplyEntry ReplyOpen ReplyStatfs ReplyWrite ReplyXattr);
 
+/// Whether a call has met this process's limit on open files, which all disks share.
+pub(super) static HAS_RUN_OUT_OF_FILES: AtomicBool = AtomicBool::new(false);
+
 /// Replies with the result or the error.
 fn answer<T, R: Refuse>(done: Result<T, Errno>, reply: R, tell: impl FnOnce(R, T)) {
     match done {
         Ok(value) => tell(reply, value),
-        Err(errno) => reply.refuse(errno),
+        Err(errno) => {
+            HAS_RUN_OUT_OF_FILES.fetch_or(errno == Errno::EMFILE, Ordering::Relaxed);
+            reply.refuse(errno);
+        }
     }
 }
 

@@ -18,12 +18,13 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use ordeal_core::DiskModel;
 use ordeal_testing::BOUND;
 
 use super::core::Setup;
 use super::recording::Recorder;
-use super::{Disk, Disks, Unsynced, few_files};
+use super::{Disk, Disks, Unsynced};
 use crate::fault::mock_cluster::MockCluster;
 
 /// Runs the body of a test in new namespaces, if this machine has FUSE.
@@ -124,11 +125,27 @@ fn shell(script: &str, directory: &Path) -> String {
 }
 
 #[test]
-fn a_low_limit_on_open_files_causes_a_warning() {
-    assert_eq!(few_files(5, 1024, 1 << 20), None);
-    assert_eq!(few_files(5, 1 << 20, 1 << 20), None, "no server has a million files open");
-    let warning = few_files(3, 256, 256).unwrap();
-    assert!(warning.contains("256 files") && warning.contains("ulimit -Hn 1792"), "{warning}");
+fn the_limit_on_open_files_causes_a_warning_only_if_a_node_meets_it() {
+    sandboxed(|| {
+        let home = tempfile::tempdir().unwrap();
+        let cluster = MockCluster::new(home.path());
+        let runtime = tokio::runtime::Runtime::new().unwrap();
+        for (files, warns) in [(10, false), (400, true)] {
+            let disks = Disks::default();
+            runtime.block_on(disks.mount_all(&cluster)).unwrap();
+            let (_, hard) = getrlimit(Resource::RLIMIT_NOFILE).unwrap();
+            setrlimit(Resource::RLIMIT_NOFILE, 300, hard).unwrap();
+            let script = format!("ulimit -Sn 1000; for name in $(seq {files}); do exec {{fd}}>$name; done");
+            Command::new("bash")
+                .args(["-ec", &script])
+                .current_dir(home.path().join("n1/data"))
+                .output()
+                .unwrap();
+            setrlimit(Resource::RLIMIT_NOFILE, hard, hard).unwrap();
+            runtime.block_on(disks.unmount_all(&cluster)).unwrap();
+            assert_eq!(cluster.notes.lock().unwrap().contains(&"warning"), warns, "{files} files");
+        }
+    });
 }
 
 #[test]
