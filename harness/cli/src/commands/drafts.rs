@@ -30,9 +30,10 @@ use crate::terminal::{eprint, warn};
 
 /// The least time between two lines about the drafting.
 const LINE_INTERVAL: Duration = Duration::from_secs(5);
-const NO_DRAFT: &str = "No file was drafted. If the service needs a login, give a file with it as a second --requests. \
-    If its paths lie below a prefix, the document must have that in `servers`. A write that Ordeal skips needs a \
-    file of your own; see `ordeal new mine --from requests`.";
+const NO_DRAFT: &str = "No file was drafted, for the reasons above. After 401 or 403, give a file with a login as a second \
+    --requests. After 404, check the prefix in the document's `servers`. Otherwise, write a file of your own; see \
+    `ordeal new mine --from requests`.";
+const ALLOW: &str = "\nTo try the writes about access or other hosts, put steps of their paths into a login: `# @allow users groups`.\n";
 
 pub(super) struct Document {
     path: PathBuf,
@@ -69,13 +70,15 @@ impl Document {
 
     /// `ordeal run --dry-run`. A target only starts if it has the document.
     pub(super) fn list(self, request: &RunRequest) -> anyhow::Result<Exit> {
-        let list = |document: &Value| {
-            print(&plain(&coverage(&draft::preview(document)?, &Outcome::Planned, "would be tried")));
+        let list = |document: &Value, login: &Login| {
+            print(&plain(&coverage(&draft::preview(document, login)?, &Outcome::Planned, "would be tried")));
             Ok(Exit::Valid)
         };
         match Source::of(&self.path, None, &self.login)? {
-            Source::File(document) => list(&document),
-            Source::Service(_) => self.with_service(request, move |served| list(&served.document)),
+            Source::File(document) => list(&document, &self.login),
+            Source::Service(_) => {
+                self.with_service(request, move |served| list(&served.document, &served.login))
+            }
         }
     }
 
@@ -230,5 +233,9 @@ fn coverage(writes: &[Write], goal: &Outcome, verb: &str) -> String {
             &format!("  {route}{error}\n");
     }
     let share = draft::share(writes, writes.iter().filter(|it| it.outcome == *goal).count(), verb);
-    share + "\n" + &String::from_iter(groups.iter().map(|(title, lines)| format!("\n{title}:\n{lines}")))
+    let hint = if writes.iter().any(Write::is_aside) { ALLOW } else { "" };
+    share
+        + "\n"
+        + &String::from_iter(groups.iter().map(|(title, lines)| format!("\n{title}:\n{lines}")))
+        + hint
 }

@@ -12,19 +12,21 @@ use super::words::{
     is_request_id,
 };
 use crate::requests::file::template::{Part, Template, pattern};
+use crate::requests::live::session::KEY_CHARS;
 
 const DEPTH_MAX: usize = 5;
 const VALUES_MAX: usize = 100;
 const TEXT_BYTES_MAX: usize = 500;
 /// Room for a key and a number.
 const KEYED_CHARS: u64 = 20;
-const KEY_CHARS: usize = 13;
 /// The number in a new object. As a limit, it admits each `{{n}}` of a race, but not both.
 const FIRST_NUMBER: f64 = 25.0;
 
 /// An example that may be an id, an address or a file.
 static UNSAFE_EXAMPLE: LazyLock<Regex> =
     LazyLock::new(|| pattern(r"(?i)^[\w+-]*\d[\w-]*$|[/@]|[a-z]\.[a-z]|\d+\.\d+\.\d+\.\d|localhost"));
+
+static DOMAIN: LazyLock<Regex> = LazyLock::new(|| pattern(r"\bexample\.(?:com|org|net)(\.?)"));
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Purpose {
@@ -154,15 +156,16 @@ impl Filler<'_> {
             return Some(schema.get("const")).filter(|it| is_short(it));
         };
         let default = schema.get("default");
+        let harmless = harmless_values(schema);
         let preferred = match self.recipe.choice {
-            Some(at) => all.get(at),
+            Some(at) => harmless.get(at),
             None if self.recipe.purpose == Purpose::Edit && self.recipe.optional.contains(&name) => {
-                all.iter().rfind(|it| is_short(it) && *it != default)
+                harmless.iter().rfind(|it| **it != default)
             }
             None => None,
         };
-        let is_harmless = |it: &&Value| !it.as_str().is_some_and(is_exclusive);
-        preferred.filter(is_harmless).into_iter().chain([default]).chain(all).find(|it| is_short(it))
+        let values = preferred.copied().into_iter().chain([default]).chain(harmless.iter().copied());
+        values.chain(all).find(|it| is_short(it))
     }
 
     fn string(&self, schema: &Node<'_>, name: &str, names_object: bool) -> Template {
@@ -171,7 +174,7 @@ impl Filler<'_> {
         let example = schema.example();
         let is_harmless =
             is_short(example) && example.as_str().is_some_and(|it| !UNSAFE_EXAMPLE.is_match(it));
-        let parts = match (schema.text("format"), purpose) {
+        let mut parts = match (schema.text("format"), purpose) {
             ("date", _) => vec![text("2031-01-02")],
             ("date-time", _) => vec![text("2031-01-02T03:04:05Z")],
             ("uuid" | "uuid4", _) => vec![Part::Uuid { label: self.values.to_string(), is_per_key: false }],
@@ -189,6 +192,9 @@ impl Filler<'_> {
             // The field may have to be unique.
             _ => vec![Part::Key, text("t"), Part::N],
         };
+        if *uses_examples && is_name(name) {
+            parts.extend(domain_ending(schema));
+        }
         enclosed("\"", padded(parts, schema.get("minLength").as_u64().unwrap_or(0)), "\"")
     }
 }
@@ -218,6 +224,33 @@ pub(super) fn patch(fields: &[(&String, &Value)]) -> Template {
         enclosed("{\"op\": \"replace\", \"path\": ", members, "}")
     };
     enclosed("[", Vec::from_iter(fields.iter().map(replace)).join(&text(", ")), "]")
+}
+
+/// The values of its `enum` but those, such as `active`, that another object may have to give up.
+pub(super) fn harmless_values<'d>(schema: &Node<'d>) -> Vec<&'d Value> {
+    let all = schema.get("enum").as_array().into_iter().flatten();
+    all.filter(|it| is_short(it) && !it.as_str().is_some_and(is_exclusive)).collect()
+}
+
+/// The fields that a schema requires, and those that they require.
+pub(super) fn required<'d>(schema: &Node<'d>) -> Vec<(&'d str, Node<'d>)> {
+    let within =
+        |it: &Node<'d>| Vec::from_iter(it.fields().into_iter().filter(|(name, _)| it.requires(name)));
+    let outer = within(schema);
+    let inner = outer.iter().flat_map(|(_, it)| within(it)).collect();
+    [outer, inner].concat()
+}
+
+/// The most values that a required `enum` of a schema has.
+pub(super) fn required_choices(schema: &Node<'_>) -> usize {
+    required(schema).iter().map(|(_, it)| harmless_values(it).len()).max().unwrap_or(0)
+}
+
+/// If a name is described as a domain, the ending that makes it one in a reserved zone.
+fn domain_ending(schema: &Node<'_>) -> Option<Part> {
+    let texts = [schema.example().as_str().unwrap_or_default(), schema.text("description")];
+    let example = texts.into_iter().find_map(|it| DOMAIN.captures(it))?;
+    Some(Part::Text(format!(".test{}", &example[1])))
 }
 
 fn is_short(value: &Value) -> bool {

@@ -4,7 +4,7 @@
 
 use serde_json::Value;
 
-use super::body::{Purpose, Recipe, patch};
+use super::body::{Purpose, Recipe, harmless_values, patch, required, required_choices};
 use super::catalog::{Resource, collection, holes, owner};
 use super::document::{HOLE, Operation};
 use super::node::Node;
@@ -89,12 +89,12 @@ impl<'d> Candidates<'_, 'd> {
         reads
     }
 
-    /// `read` is the first read, which a scout has sent. With fields in `together`, only the edit of all those is wanted.
+    /// `read` is the first read, which a scout has sent. With `together`, only the edit of all those fields is wanted.
     pub(super) fn writes(
         &mut self,
         operation: &'d Operation<'d>,
         read: &Step,
-        together: &[String],
+        together: Option<&[String]>,
     ) -> Vec<Candidate<'d>> {
         let shown = self.objects.scouts[1].answers.get(&read.name).cloned();
         let mut writes = match (operation.schema(), &shown) {
@@ -131,13 +131,13 @@ impl<'d> Candidates<'_, 'd> {
         operation: &'d Operation<'d>,
         schema: &Node<'_>,
         shown: &Value,
-        together: &[String],
+        together: Option<&[String]>,
     ) -> Vec<Candidate<'d>> {
         let is_free = |name: &str| !is_name(name) && !is_id(name) && !is_guarded(name, schema);
         let fields =
             shown.as_object().into_iter().flatten().filter(|(name, _)| is_plain(name) && is_free(name));
         let fields = fields.filter(|(_, old)| old.is_null() || old.is_string() || old.is_boolean());
-        let fields = fields.filter(|(name, _)| together.is_empty() || together.contains(name));
+        let fields = fields.filter(|(name, _)| together.is_none_or(|it| it.contains(name)));
         let fields = Vec::from_iter(fields.take(EDITED_FIELDS_MAX));
         let write = |fields: &[(&String, &Value)]| {
             let names = Vec::from_iter(fields.iter().map(|(name, _)| name.as_str()));
@@ -146,14 +146,14 @@ impl<'d> Candidates<'_, 'd> {
                 ..self.candidate(Kind::Write, operation, &label(&names), vec![patch(fields)])
             }
         };
-        fields.chunks(together.len().max(1)).map(write).collect()
+        fields.chunks(together.map_or(1, <[_]>::len)).map(write).collect()
     }
 
     fn recipes(
         &self,
         operation: &Operation<'d>,
-        version: Option<(&'d str, Part)>,
-        together: &[String],
+        mut version: Option<(&'d str, Part)>,
+        together: Option<&[String]>,
     ) -> Vec<Recipe<'d>> {
         let is_edit = ["PUT", "PATCH"].contains(&operation.method) && operation.shape.ends_with(&[HOLE]);
         let mut plain =
@@ -170,22 +170,20 @@ impl<'d> Candidates<'_, 'd> {
         if operation.shape == self.resource.shape {
             plain.own.extend(id.map(|it| ("id", it)));
         }
-        let (required_version, optional_version): (Vec<_>, Vec<_>) =
-            version.into_iter().partition(|(field, _)| schema.requires(field));
-        plain.own.extend(required_version);
+        plain.own.extend(version.take_if(|(field, _)| schema.requires(field)));
         let mut fields = optional(schema);
         fields.retain(|(name, _)| !is_sweeping(name));
         fields.sort_by_key(|(name, it)| {
             (!it.is_free_map(), is_name(name) || is_id(name), it.kind() != "string")
         });
         fields.truncate(if is_edit { EDITED_FIELDS_MAX } else { OTHER_FIELDS_MAX });
-        if !together.is_empty() {
+        if let Some(together) = together {
             let names =
                 fields.iter().map(|(name, _)| *name).filter(|name| together.iter().any(|it| it == name));
             return vec![Recipe { optional: names.collect(), ..plain }];
         }
         if is_edit && !fields.is_empty() {
-            edits(&plain, &fields, optional_version)
+            edits(&plain, &fields, version)
         } else {
             self.actions(&plain, schema, &fields)
         }
@@ -198,16 +196,13 @@ impl<'d> Candidates<'_, 'd> {
         schema: &Node<'d>,
         fields: &[(&'d str, Node<'d>)],
     ) -> Vec<Recipe<'d>> {
-        let required_in =
-            |it: &Node<'d>| Vec::from_iter(it.fields().into_iter().filter(|(name, _)| it.requires(name)));
-        let mut required = required_in(schema);
-        required.extend(Vec::from_iter(required.iter().flat_map(|(_, it)| required_in(it))));
+        let required = required(schema);
         // Two requests may have the same id of their own, such as that of a transaction, or different ones.
         let has_distinct_ids = plain.purpose == Purpose::Act
             && required.iter().any(|(name, it)| {
                 it.kind() == "string" && is_id(name) && !self.objects.catalog.nouns.contains_key(&noun(name))
             });
-        let count = required.iter().map(|(_, it)| choices(it)).max().unwrap_or(0);
+        let count = required_choices(schema).min(CHOICES_MAX);
         if count > 1 || has_distinct_ids {
             let forms =
                 (0..count.max(1)).map(|at| Recipe { choice: Some(at), has_distinct_ids, ..plain.clone() });
@@ -289,30 +284,26 @@ impl<'d> Candidates<'_, 'd> {
 fn edits<'d>(
     plain: &Recipe<'d>,
     fields: &[(&'d str, Node<'d>)],
-    version: Vec<(&'d str, Part)>,
+    version: Option<(&'d str, Part)>,
 ) -> Vec<Recipe<'d>> {
     let mut all = Vec::new();
     for (name, schema) in fields {
         let single = Recipe { optional: vec![name], ..plain.clone() };
-        match choices(schema) {
+        match harmless_values(schema).len().min(CHOICES_MAX) {
             count @ 2.. if is_state(name) => {
                 all.extend((0..count).map(|at| Recipe { choice: Some(at), ..single.clone() }));
             }
             _ => all.push(single),
         }
     }
-    for (field, value) in version {
-        let Some(mut conditional) = all.iter().find(|it| it.optional != [field]).cloned() else { continue };
+    if let Some((field, value)) = version
+        && let Some(mut conditional) = all.iter().find(|it| it.optional != [field]).cloned()
+    {
         conditional.optional.insert(0, field);
         conditional.own.push((field, value));
         all.push(conditional);
     }
     all
-}
-
-/// How many values of its `enum` are tried.
-fn choices(schema: &Node<'_>) -> usize {
-    schema.get("enum").as_array().map_or(0, Vec::len).min(CHOICES_MAX)
 }
 
 /// What the name of a write says about its optional fields.

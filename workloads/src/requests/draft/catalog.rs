@@ -27,6 +27,8 @@ pub(super) struct Catalog<'d> {
     pub(super) nouns: BTreeMap<String, bool>,
     /// For each operation: `Planned`, or why it is skipped.
     pub(super) outcomes: Vec<Outcome>,
+    /// The steps of paths whose words mean nothing.
+    pub(super) allowed: &'d [String],
 }
 
 /// A shape without the parameters at its end.
@@ -44,12 +46,13 @@ pub(super) fn holes(shape: &Shape<'_>) -> usize {
 }
 
 impl<'d> Catalog<'d> {
-    pub(super) fn new(all: &'d [Operation<'d>]) -> Self {
-        let skips = Vec::from_iter(all.iter().map(|it| skip(it, all)));
+    pub(super) fn new(all: &'d [Operation<'d>], allowed: &'d [String]) -> Self {
+        let skips = Vec::from_iter(all.iter().map(|it| skip(it, all, allowed)));
         let mut catalog = Catalog {
             operations: all.iter().filter(|it| skips[it.index].is_none()).collect(),
             resources: Vec::new(),
             nouns: BTreeMap::new(),
+            allowed,
             outcomes: skips.iter().map(|it| Outcome::Skipped(it.unwrap_or(Skip::NotOwn))).collect(),
         };
         let prefixes = all.iter().flat_map(|it| (1..=it.shape.len()).map(|end| it.shape.split_at(end)));
@@ -128,6 +131,16 @@ impl<'d> Catalog<'d> {
         creators
     }
 
+    /// Whether this creator adds a child to the object that its parameter names, so that the empty name is the root.
+    pub(super) fn is_in_tree(&self, creator: &Operation<'_>, shape: &Shape<'_>) -> bool {
+        let has = |method, shape| self.find(method, shape).is_some();
+        let adds = creator.method == "POST"
+            && creator.shape == shape
+            && creator.schema().is_some()
+            && creator.returns_id();
+        adds && has("GET", shape) && has("DELETE", shape) && !has("POST", collection(shape))
+    }
+
     /// The writes of an object: on it, below it, and those that name it in their body, as the creation of another object may.
     /// A child has its own, but for its creation.
     pub(super) fn writes(&self, resource: &Resource<'d>) -> Vec<&'d Operation<'d>> {
@@ -197,14 +210,21 @@ impl Resource<'_> {
     }
 }
 
-fn skip(operation: &Operation<'_>, all: &[Operation<'_>]) -> Option<Skip> {
+fn skip(operation: &Operation<'_>, all: &[Operation<'_>], allowed: &[String]) -> Option<Skip> {
     // A word at the start of most paths, as in `/api/admin`, says nothing about one of them.
     let is_usual = |at: usize| {
         let alike = || all.iter().filter(|it| it.shape.get(at) == operation.shape.get(at));
         at < 2 && operation.shape.get(at + 1).is_some_and(|it| *it != HOLE) && alike().count() > all.len() / 2
     };
-    let mut steps =
-        operation.steps.iter().enumerate().filter(|(_, it)| !it.starts_with('{') || it.contains("user"));
+    // The name of a parameter only counts where no allowed step says what it is.
+    let is_allowed = |step: &str| allowed.iter().any(|it| it == step);
+    let names_a_user =
+        |at: usize| operation.steps[at].contains("user") && (at == 0 || !is_allowed(operation.steps[at - 1]));
+    let mut steps = operation
+        .steps
+        .iter()
+        .enumerate()
+        .filter(|(at, it)| if it.starts_with('{') { names_a_user(*at) } else { !is_allowed(it) });
     let by_words = steps.find_map(|(at, step)| forbidden(step).filter(|_| !is_usual(at)));
     let needs_address = operation.schema().is_some_and(|schema| {
         schema.fields().iter().any(|(name, it)| schema.requires(name) && is_address(name, it))

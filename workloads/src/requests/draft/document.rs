@@ -105,6 +105,10 @@ impl<'d> Operation<'d> {
         content(&self.response).and_then(|(_, schema)| schema.reference).or(self.response.reference)
     }
 
+    pub(super) fn returns_id(&self) -> bool {
+        content(&self.response).is_some_and(|(_, schema)| schema.requires("id"))
+    }
+
     /// Its URL with these values for its first parameters, and the key for any others.
     pub(super) fn url(&self, values: &[Part]) -> Template {
         let part = |(at, piece): (usize, &str)| match at % 2 {

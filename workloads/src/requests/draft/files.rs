@@ -1,5 +1,6 @@
 //! Writes the files of an object from the writes that have been tried.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use super::candidates::Form;
@@ -38,7 +39,8 @@ pub(super) fn files(
     // One comment stands for an operation that does not work. Of one that works, each refused edit has its own.
     let works = |it: &Tried<'_>| kept.iter().any(|other| other.step.operation == it.step.operation);
     failed.retain(|it| !works(it) || (it.candidate.form != Form::Spare && it.outcome != Outcome::NoEffect));
-    failed.sort_by_key(|it| it.step.operation);
+    // The fullest body has probably come furthest.
+    failed.sort_by_key(|it| (it.step.operation, Reverse(it.step.body.len())));
     failed.dedup_by(|next, first| next.step.operation == first.step.operation && !works(first));
     kept.sort_by_key(|it| it.candidate.topic);
     let count = kept.len().div_ceil(WRITES_PER_FILE_MAX).max(1);

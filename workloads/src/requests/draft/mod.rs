@@ -81,9 +81,9 @@ pub fn fill_in_parents(document: &mut Value, login: &Login) {
 ///
 /// # Errors
 /// If it is not an OpenAPI document.
-pub fn preview(document: &Value) -> Result<Vec<Write>, DraftError> {
+pub fn preview(document: &Value, login: &Login) -> Result<Vec<Write>, DraftError> {
     let operations = document::operations(document)?;
-    Ok(writes(&operations, &Catalog::new(&operations).outcomes, &[]))
+    Ok(writes(&operations, &Catalog::new(&operations, &login.allowed).outcomes, &[]))
 }
 
 /// Tries the planned writes on the service, in which their records stay. `show` gets the number of objects that are done,
@@ -98,7 +98,7 @@ pub fn draft(
     show: &dyn Fn(usize, usize),
 ) -> Result<Drafting, DraftError> {
     let operations = document::operations(document)?;
-    let catalog = Catalog::new(&operations);
+    let catalog = Catalog::new(&operations, &login.allowed);
     let probe = Probe::log_in(endpoint, login.file.clone()).map_err(DraftError::Service)?;
     let names = Names(login.file.requests.iter().map(|it| it.name.clone()).collect());
     let mut objects = Objects::new(&catalog, Sender::new(probe, login.blank().clone()), names);

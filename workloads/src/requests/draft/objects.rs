@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::body::{Recipe, Referent, body};
+use super::body::{Recipe, Referent, body, required_choices};
 use super::catalog::{Catalog, Resource, collection, holes, parent_in};
 use super::document::{Operation, Shape};
 use super::outcome::{Outcome, Skip};
@@ -21,6 +21,8 @@ use crate::requests::file::template::{Part, Place, Template};
 const CHAIN_MAX: usize = 8;
 const BODIES_MAX: usize = 5;
 const GUESSES_MAX: usize = 5;
+/// The most values of a required `enum` that a creator gets.
+const KINDS_MAX: usize = 8;
 /// An id of this length is no serial number, which an object of another kind could have too.
 pub(super) const RANDOM_ID_CHARS_MIN: usize = 8;
 const ID_FIELDS: [&str; 8] = ["id", "uuid", "name", "number", "key", "login", "slug", "title"];
@@ -107,7 +109,8 @@ impl<'d> Objects<'d> {
     ) -> Result<Template, Skip> {
         let Some(schema) = operation.schema() else { return Ok(Template::new()) };
         let name = collection(&operation.shape).last().unwrap_or(&"");
-        body(schema, name, recipe, &mut |field, is_integer| {
+        let is_allowed = self.catalog.allowed.iter().any(|it| it == name);
+        body(schema, if is_allowed { "" } else { name }, recipe, &mut |field, is_integer| {
             // A number such as `concurrency_limit` is no id if such objects have UUIDs.
             let is_no_id =
                 self.catalog.nouns.get(&noun(field)).is_none_or(|has_uuids| is_integer && *has_uuids);
@@ -170,18 +173,46 @@ impl<'d> Objects<'d> {
         Ok(object)
     }
 
-    /// An error often names a field that the document has forgotten to require. Examples are the last resort.
+    /// Tries each value of a required `enum`, and in a tree the root as the parent. The error is that of the first try.
     fn accepted_setups(
         &mut self,
         Resource { shape, noun, .. }: &Resource<'d>,
         creator: &Operation<'d>,
         parent: &Object,
     ) -> Result<Vec<Step>, Outcome> {
-        let name = &self.names.fresh(&[noun]);
+        let name = self.names.fresh(&[noun]);
+        let mut places = vec![parent.values.clone()];
+        if self.catalog.is_in_tree(creator, shape) {
+            places.push([&parent.values[..], &[Part::Text(String::new())]].concat());
+        }
+        let kinds = creator.schema().map_or(0, |it| required_choices(it).min(KINDS_MAX));
+        let mut failure = None;
+        for values in places {
+            let blank = Step::new(&name, Kind::Setup, creator, &values, Template::new());
+            for choice in [None].into_iter().chain((0..kinds).map(Some)) {
+                match self.accepted_body(shape, creator, parent, &blank, choice) {
+                    Ok(setups) => return Ok(setups),
+                    Err(outcome) => _ = failure.get_or_insert(outcome),
+                }
+            }
+        }
+        Err(failure.unwrap_or(Outcome::Planned))
+    }
+
+    /// An error often names a field that the document has forgotten to require. Examples are the last resort.
+    fn accepted_body(
+        &mut self,
+        shape: &Shape<'d>,
+        creator: &Operation<'d>,
+        parent: &Object,
+        blank: &Step,
+        choice: Option<usize>,
+    ) -> Result<Vec<Step>, Outcome> {
         let setups_of = |objects: &mut Self, recipe: &Recipe<'d>| {
             let mut setups = parent.setups.clone();
             let body = objects.body(creator, shape, recipe, &mut setups)?;
-            setups.push(Step::new(name, Kind::Setup, creator, &parent.values, body));
+            let step = Step::new(&blank.name, Kind::Setup, creator, &[], body);
+            setups.push(Step { url: blank.url.clone(), ..step });
             Ok::<_, Skip>(setups)
         };
         let fields = creator.schema().map(optional).unwrap_or_default();
@@ -190,7 +221,7 @@ impl<'d> Objects<'d> {
         let mut unused = Vec::from_iter(fields.iter().map(|(name, _)| *name));
         // An empty repository or project refuses many writes.
         let optional = unused.extract_if(.., |it| asks_for_contents(it)).collect();
-        let mut recipe = Recipe { optional, ..Recipe::default() };
+        let mut recipe = Recipe { optional, choice, ..Recipe::default() };
         let mut failure = Outcome::Planned;
         for _ in 0..BODIES_MAX {
             let setups = setups_of(self, &recipe).map_err(|skip| Outcome::Skipped(skip).max(failure))?;
@@ -206,7 +237,12 @@ impl<'d> Objects<'d> {
             let is_named = |field: &str| {
                 error.split(|c: char| !c.is_alphanumeric() && c != '_').any(|it| it == field.to_lowercase())
             };
-            failure = Outcome::Refused(refusal.quote);
+            let sent = String::from_iter(setups[setups.len() - 1].body.iter().map(Part::to_string));
+            failure = Outcome::Refused(if sent.is_empty() {
+                refusal.quote
+            } else {
+                format!("{}, for {sent}", refusal.quote)
+            });
             let named = unused.iter().position(|it| is_named(it));
             match named.or_else(|| {
                 unused.iter().position(|it| recipe.uses_examples && self.related(it, shape).is_some())

@@ -94,8 +94,7 @@ impl Outcome {
 
 /// That so many of the ordinary writes have done this: `37 of 80 writes raced`.
 pub fn share(all: &[Write], reached: usize, verb: &str) -> String {
-    let is_aside = |it: &&Write| matches!(it.outcome, Outcome::Skipped(Skip::Access | Skip::OtherHost));
-    let aside = all.iter().filter(is_aside).count();
+    let aside = all.iter().filter(|it| it.is_aside()).count();
     let text = format!("{reached} of {} {verb}", count(all.len() - aside, "write"));
     if aside > 0 { format!("{text}, apart from {aside} about access or other hosts") } else { text }
 }
@@ -111,4 +110,11 @@ pub struct Write {
     pub requests: Vec<String>,
     /// Whether its object has several files, so that it does not race with all other writes of that.
     pub is_split: bool,
+}
+
+impl Write {
+    /// Whether it is skipped because it is about access or other hosts.
+    pub fn is_aside(&self) -> bool {
+        matches!(self.outcome, Outcome::Skipped(Skip::Access | Skip::OtherHost))
+    }
 }

@@ -25,12 +25,12 @@ pub(super) fn try_object<'d>(
     let mut trial = Trial::begin(sender, &object, &reads)?;
     let read = trial.reads[0].step.clone();
     let _ = sender.send(&mut scouts[1], &read);
-    let mut writes = Vec::from_iter(operations.iter().flat_map(|it| candidates.writes(it, &read, &[])));
+    let mut writes = Vec::from_iter(operations.iter().flat_map(|it| candidates.writes(it, &read, None)));
     writes.extend(actions_of_parent(&mut candidates, &read));
     let mut tried = trial.run(&mut candidates.objects.sender, writes);
     for operation in operations {
         for fields in groups(operation, &tried) {
-            let joined = candidates.writes(operation, &read, &fields).into_iter();
+            let joined = candidates.writes(operation, &read, Some(&fields)).into_iter();
             let joined =
                 Vec::from_iter(joined.map(|it| trial.write_first(&mut candidates.objects.sender, it)));
             // Fields that do not work together keep their own writes.
@@ -52,7 +52,7 @@ fn actions_of_parent<'d>(child: &mut Candidates<'_, 'd>, read: &Step) -> Vec<Can
     let mut actions = catalog.actions(resource);
     actions.retain(|it| child.objects.outcomes[it.index] == Outcome::Drafted);
     let mut candidates = Candidates { names: child.names.clone(), objects: child.objects, resource, object };
-    let first_forms = actions.iter().filter_map(|it| candidates.writes(it, read, &[]).into_iter().next());
+    let first_forms = actions.iter().filter_map(|it| candidates.writes(it, read, None).into_iter().next());
     let writes = first_forms.take(PARENT_ACTIONS_MAX).collect();
     child.names = candidates.names;
     writes

@@ -44,7 +44,7 @@ fn any_document_gives_requests_in_which_its_text_stays_text() {
         let paths =
             json!({ format!("/a/{{id}}/{}", rng.pick(&TEXTS)): { "put": put, "post": draw(&mut rng, 2) } });
         let document = json!({ "openapi": "3.1.0", "paths": paths, "schemas": [draw(&mut rng, 3), schema] });
-        assert!(preview(&document).unwrap().iter().all(|it| !it.route.contains('\n')));
+        assert!(preview(&document, &login).unwrap().iter().all(|it| !it.route.contains('\n')));
         for operation in document::operations(&document).unwrap().iter().filter(|it| it.flaw.is_none()) {
             let recipe = Recipe { purpose: Purpose::Act, uses_examples: true, ..Recipe::default() };
             let filled = operation.schema().map(|it| body(it, "", &recipe, &mut |_, _| Referent::Nothing));

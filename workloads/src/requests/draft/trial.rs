@@ -191,8 +191,8 @@ impl<'d> Trial<'d> {
 fn is_superfluous(write: &Candidate<'_>, tried: &[Tried<'_>]) -> bool {
     let operation = write.alternatives[0].operation;
     let kept = tried.iter().filter(|it| it.outcome == Outcome::Drafted && it.step.operation == operation);
-    let forms = Vec::from_iter(kept.map(|it| &it.candidate.form));
-    write.form == Form::Spare && (forms.contains(&&Form::Action) || forms.len() >= SPARES_MAX)
+    write.form == Form::Spare
+        && kept.zip(1..).any(|(it, count)| it.candidate.form == Form::Action || count >= SPARES_MAX)
 }
 
 /// The paths of the lists of records at the top of an answer. A document promises no order of those.

@@ -8,8 +8,7 @@ const ACCESS: &str = "admin auth oauth oauth2 login logout signup session token 
     install flush maintenance impersonate runner username";
 const OTHER_HOST: &str = "hook webhook mirror migrate migration import export sync addon integration automation email \
     mail sms notification notify subscription subscribe storage ml upstream proxy feedback telemetry activitypub workflow";
-const ADDRESS: &str =
-    "url uri host hostname endpoint addr address webhook website email callback remote server phone";
+const ADDRESS: &str = "url uri host hostname endpoint addr address webhook website email callback remote server nameserver phone";
 const ADDRESS_FORMATS: [&str; 8] = ["uri", "url", "iri", "email", "idn-email", "hostname", "ipv4", "ipv6"];
 const GUARDED: &str = "assignee private visibility visible public priority sort";
 const ID: &str = "id uuid guid pk";
@@ -146,7 +145,10 @@ pub(super) fn noun(field: &str) -> String {
 }
 
 pub(super) fn is_address(field: &str, schema: &Node<'_>) -> bool {
-    ends_with_word(field, ADDRESS) || ADDRESS_FORMATS.contains(&schema.text("format"))
+    let description = schema.text("description").to_lowercase();
+    ends_with_word(field, ADDRESS)
+        || ADDRESS_FORMATS.contains(&schema.text("format"))
+        || description.contains("ip address")
 }
 
 /// Whether a field is only sent if it is required.
@@ -157,5 +159,7 @@ pub(super) fn is_guarded(field: &str, schema: &Node<'_>) -> bool {
 /// The optional fields of a schema that may be filled in.
 pub(super) fn optional<'d>(schema: &Node<'d>) -> Vec<(&'d str, Node<'d>)> {
     let fields = schema.fields().into_iter();
-    fields.filter(|(name, it)| !schema.requires(name) && !is_guarded(name, it)).collect()
+    fields
+        .filter(|(name, it)| !schema.requires(name) && !is_guarded(name, it) && it.get("deprecated") != true)
+        .collect()
 }

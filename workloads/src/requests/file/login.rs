@@ -17,6 +17,8 @@ pub struct Login {
     pub(in crate::requests) file: RequestFile,
     /// The values of its `@parent` lines, by the names of their parameters.
     pub(in crate::requests) parents: BTreeMap<String, String>,
+    /// The words of its `@allow` lines.
+    pub(in crate::requests) allowed: Vec<String>,
 }
 
 impl Login {
@@ -32,16 +34,17 @@ impl Login {
 
     /// Also returns the other files.
     pub(super) fn take_from(all: Vec<Text>) -> Result<(Self, Vec<Text>), FileError> {
-        let mut parents = BTreeMap::new();
-        let (texts, others): (Vec<_>, Vec<_>) =
-            all.into_iter().partition(|text| as_login(text).map(|it| parents.extend(it.parents)).is_some());
+        let (texts, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|text| as_login(text).is_some());
+        let sources = || texts.iter().filter_map(as_login);
+        let parents = sources().flat_map(|it| it.parents).collect();
+        let allowed = sources().flat_map(|it| it.allowed).collect();
         // The last login gets the blame for a mistake in those so far.
         let with_blanks = |texts: &[Text]| {
             let path = texts.last().map(|it| it.path.clone()).unwrap_or_default();
             RequestFile::of(texts, &Text { path, text: BLANKS.to_owned() })
         };
         let file = (1..=texts.len()).try_fold(with_blanks(&[])?, |_, end| with_blanks(&texts[..end]))?;
-        Ok((Login { texts, file, parents }, others))
+        Ok((Login { texts, file, parents, allowed }, others))
     }
 
     /// A request with nothing but the headers for all.

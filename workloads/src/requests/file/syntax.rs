@@ -14,7 +14,7 @@ use super::{curl, handlers};
 
 const REQUESTS_MAX: usize = 500;
 const SETTLE_MS_MAX: u64 = 60_000;
-const DIRECTIVES: [&str; 15] = [
+const DIRECTIVES: [&str; 16] = [
     "name",
     "once",
     "setup",
@@ -28,6 +28,7 @@ const DIRECTIVES: [&str; 15] = [
     "settle",
     "known",
     "parent",
+    "allow",
     "disabled",
     "environment",
 ];
@@ -109,6 +110,8 @@ pub(super) struct Source {
     pub(super) known: Vec<KnownCause>,
     /// For a drafting, the values of parameters in paths.
     pub(super) parents: BTreeMap<String, String>,
+    /// For a drafting, the steps of paths whose words are no reason to skip a write.
+    pub(super) allowed: Vec<String>,
     pub(super) environment: Option<String>,
     /// What applies to all requests.
     headers: Vec<(String, String)>,
@@ -251,6 +254,10 @@ impl Source {
                     pair.ok_or("`@parent` needs a parameter and one word, such as `project = default`")?;
                 self.parents.insert(name.to_owned(), value.to_owned());
             }
+            "allow" if value.is_empty() => {
+                return Err("`@allow` needs steps of paths, such as `users groups`".to_owned());
+            }
+            "allow" => self.allowed.extend(value.split_whitespace().map(str::to_owned)),
             "environment" => self.environment = Some(value.to_owned()),
             "settle" => {
                 let ms =

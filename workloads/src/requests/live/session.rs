@@ -155,8 +155,11 @@ impl Session {
     }
 }
 
+/// A letter, and then hexadecimal digits.
+pub(in crate::requests) const KEY_CHARS: usize = 13;
+
 fn draw_key(rng: &mut Rng) -> String {
-    format!("k{:012x}", rng.next_u64() >> 16)
+    format!("k{:016x}", rng.next_u64())[..KEY_CHARS].to_owned()
 }
 
 /// One sending of a request.

@@ -59,7 +59,7 @@ fn parse(name: &Path, bytes: &[u8], login: &Login) -> Result<Value, Error> {
         yaml_as_json(&text).map_err(|why| invalid(name, &why))?
     };
     draft::fill_in_parents(&mut document, login);
-    draft::preview(&document).map_err(|error| invalid(name, &error))?;
+    draft::preview(&document, login).map_err(|error| invalid(name, &error))?;
     Ok(document)
 }
 

@@ -36,6 +36,12 @@ impl Shop {
                 item["count"] = (item["count"].as_u64().unwrap_or(0) + 1).into();
                 (200, Value::Null)
             }
+            ("POST", "/v1/users/", None)
+                if body["kind"] == "folder" && body["name"].to_string().contains(".test.") =>
+            {
+                self.records.insert(format!("{path}{}", body["name"].as_str().unwrap()), body.clone());
+                (201, json!({ "id": body["name"] }))
+            }
             ("POST", "/v1/carts", _) => (201, self.records["/v1/carts/1"].clone()),
             ("GET", ..) if self.records.contains_key(path) => (200, self.records[path].clone()),
             ("DELETE", ..) if self.records.remove(path).is_some() => (200, Value::Null),
@@ -215,6 +221,26 @@ fn one_creation_serves_each_path_of_its_object() {
         .call(&format!("target check --requests api.json --requests login.http --url {url}"))
         .exits(0)
         .begins("2 of 3 writes drafted");
+}
+
+#[test]
+fn an_object_may_be_allowed_and_need_the_root_of_a_tree_a_later_kind_and_a_domain() {
+    let (url, _) = start();
+    let json = |schema| json!({ "content": { "application/json": { "schema": schema } } });
+    let fields = json!({ "name": { "description": "such as “example.com.”" }, "kind": { "enum": ["file", "folder"] } });
+    let post = json!({
+        "requestBody": json(json!({ "properties": fields, "required": ["name", "kind"] })),
+        "responses": { "201": json(json!({ "required": ["id"] })) },
+    });
+    let paths = json!({ "/v1/users/{user}": { "get": {}, "post": post, "delete": {} } });
+    let document = json!({ "openapi": "3.1.0", "paths": paths }).to_string();
+    let folder = Folder::with(&[("login.http", LOGIN), ("api.json", &document)]);
+    let check = format!("target check --requests api.json --requests login.http --url {url}");
+    folder.call(&check).exits(3).prints("`# @allow users groups`");
+    folder.write("login.http", "# @allow users\n");
+    folder.call(&check).exits(3).prints(r#"for {"kind": "file", "name": "{ {key}}.test."}"#);
+    folder.write("login.http", &format!("# @allow users\n{LOGIN}"));
+    folder.call(&check).exits(0).begins("1 of 2 writes drafted");
 }
 
 #[test]
