@@ -27,7 +27,7 @@ pub use hyper::Method;
 use hyper::body::Bytes;
 use hyper::client::conn::http1;
 use hyper::header::{CONTENT_TYPE, HOST, HeaderValue, LOCATION};
-use hyper::{HeaderMap, Request};
+use hyper::{HeaderMap, Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use ordeal_core::{HttpStatus, Outcome, begin_page};
 use serde::Serialize;
@@ -199,7 +199,10 @@ impl HttpClient {
         }
         let mut connection = self.ready().await?;
         let reply = connection.exchange(request.map(Full::from)).await?;
-        self.connection = Some(connection);
+        // After an unhandled error, some servers close the connection without saying so.
+        if reply.0.status != StatusCode::INTERNAL_SERVER_ERROR {
+            self.connection = Some(connection);
+        }
         Ok(reply)
     }
 

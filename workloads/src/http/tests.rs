@@ -203,6 +203,16 @@ async fn a_connection_closed_while_idle_is_replaced() {
 }
 
 #[tokio::test]
+async fn no_request_follows_the_status_500_on_its_connection() {
+    let (address, accepted) = serve(Behaviour::Answer("HTTP/1.1 500 X\r\ncontent-length: 0\r\n\r\n")).await;
+    let mut client = HttpClient::new(address);
+    for round in 1..=2 {
+        assert_eq!(client.get("/x").await.unwrap().status, 500);
+        assert_eq!(accepted.load(Ordering::SeqCst), round);
+    }
+}
+
+#[tokio::test]
 async fn a_dropped_invocation_closes_its_connection() {
     let (address, accepted) = serve(Behaviour::Silent).await;
     let mut client = HttpClient::new(address);
