@@ -325,7 +325,12 @@ impl Trial {
 
     /// Whether a request was only accepted for later.
     pub(super) fn is_deferred(&self) -> bool {
-        self.lead.iter().chain(&self.writes).any(|it| it.status() == Some(202))
+        self.deferred_requests().next().is_some()
+    }
+
+    /// Those that have got the status 202.
+    pub(super) fn deferred_requests(&self) -> impl Iterator<Item = usize> {
+        self.lead.iter().chain(&self.writes).filter(|it| it.status() == Some(202)).map(|it| it.step.request)
     }
 
     pub(super) fn has_rested(&self) -> bool {

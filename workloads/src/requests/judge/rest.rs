@@ -24,12 +24,29 @@ fn series(trial: &Trial) -> impl Iterator<Item = Vec<&Exchange>> {
     series.into_values()
 }
 
+/// The fields of a series that never rest: they change in the last pause, or return to an earlier value, as the time that
+/// a search took does. An effect stays.
+fn restless(reads: &[&Exchange]) -> BTreeSet<Field> {
+    let mut fields = BTreeSet::new();
+    for (at, step) in reads.windows(2).enumerate() {
+        let mut moved = changed(step[0], step[1]);
+        if at + 2 < reads.len() {
+            let unlike = Vec::from_iter(reads[..at].iter().map(|earlier| changed(earlier, step[1])));
+            moved.retain(|field| unlike.iter().any(|it| !it.contains(field)));
+        }
+        fields.extend(moved);
+    }
+    fields
+}
+
 /// How long a key waits after the status 202: twice as long as the latest effect took to show.
 pub(in crate::requests) fn wait_ms(trials: &Trials) -> u64 {
+    let all =
+        Vec::from_iter(trials.of_purpose(Purpose::Proof).filter(|it| !it.late.is_empty()).flat_map(series));
+    let restless = BTreeSet::from_iter(all.iter().flat_map(|reads| restless(reads)));
     let mut wait_ms = WAIT_MS_MIN;
-    for reads in trials.of_purpose(Purpose::Proof).filter(|it| !it.late.is_empty()).flat_map(series) {
-        let [first, .., before_last, last] = reads[..] else { continue };
-        let restless = changed(before_last, last);
+    for reads in all {
+        let [first, .., last] = reads[..] else { continue };
         if let Some(at) = reads.iter().rposition(|it| !changed(it, last).is_subset(&restless)) {
             wait_ms = wait_ms.max(2 * (WAIT_MS_MIN + (reads[at + 1].ended_ns - first.ended_ns) / 1_000_000));
         }

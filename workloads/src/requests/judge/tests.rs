@@ -39,7 +39,7 @@ fn adds(ns: &[u32]) -> Sequence {
     Sequence { lead: Vec::new(), writes: ns.iter().map(|&n| RequestStep { request: ADD, n }).collect() }
 }
 
-fn read(text: &str) -> RequestFile {
+pub(super) fn read(text: &str) -> RequestFile {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("api.http"), text).unwrap();
     objects::read(&[folder.path().join("api.http")]).unwrap().remove(0)
@@ -301,4 +301,20 @@ fn an_error_with_the_status_200_during_a_fault_is_no_violation() {
     assert!(conclusion.unconfirmed.is_empty() && analysis.unreplayed.is_empty());
     assert!(conclusion.excused.keys().eq([&Excused::ErrorInFault]));
     assert_eq!(analysis.conclude(&[]).unconfirmed.len(), 1);
+}
+
+#[test]
+fn a_value_that_flickers_is_no_late_effect() {
+    let wait_ms = |took: [u32; 6]| {
+        let mut counter = Counter::new(1);
+        for (at, took) in took.into_iter().enumerate() {
+            let role = if at == 0 { Role::Early } else { Role::Late };
+            let answer = json!({ "total": at.min(1), "took": took });
+            counter.record("k", Purpose::Proof, role, RequestStep { request: GET, n: 0 }, Ok(answer));
+            counter.now_ns += 99_000_000;
+        }
+        super::rest::wait_ms(&counter.trials)
+    };
+    assert_eq!(wait_ms([0, 0, 0, 6, 0, 0]), 400);
+    assert_eq!(wait_ms([0, 0, 0, 6, 6, 6]), 800);
 }

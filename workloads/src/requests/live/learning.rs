@@ -23,22 +23,31 @@ pub(super) struct Learning {
     replays: Replays,
     proof_attempts: usize,
     setup_attempts: usize,
-    has_measured_lag: bool,
+    /// The requests that have got the status 202, and whose lag is known.
+    measured: BTreeSet<usize>,
     terms: Terms,
     rng: Rng,
 }
 
 impl Learning {
     pub(super) fn new(replays: Replays, terms: Terms, rng: Rng) -> Self {
-        Learning { replays, proof_attempts: 0, setup_attempts: 0, has_measured_lag: false, terms, rng }
+        Learning { replays, proof_attempts: 0, setup_attempts: 0, measured: BTreeSet::new(), terms, rng }
     }
 
-    /// Once replays have got the status 202, sends them again and reads until their state rests. The tour then begins
-    /// anew, and waits that long.
+    /// Once further requests have got the status 202, sends their replays again and reads until the state rests. The tour
+    /// then begins anew, and waits that long.
     fn measure_lag(&mut self, spec: &Specification<'_>) -> Option<Batch> {
-        let is_deferred = |it: &&Sequence| spec.samples(it).first().is_some_and(|it| it.trial.is_deferred());
-        let deferred = Vec::from_iter(self.replays.attempts.keys().filter(is_deferred));
-        if self.has_measured_lag || spec.file.settle_ms > 0 || deferred.is_empty() {
+        let known = self.measured.clone();
+        let mut is_new = |sequence: &&Sequence| {
+            let sample = spec.samples(sequence).iter().take(1);
+            let new = BTreeSet::from_iter(
+                sample.flat_map(|it| it.trial.deferred_requests()).filter(|it| !known.contains(it)),
+            );
+            self.measured.extend(&new);
+            !new.is_empty()
+        };
+        let deferred = Vec::from_iter(self.replays.attempts.keys().filter(&mut is_new));
+        if spec.file.settle_ms > 0 || deferred.is_empty() {
             return None;
         }
         let session = &self.replays.session;
@@ -51,7 +60,6 @@ impl Learning {
             job
         };
         let jobs = deferred.into_iter().map(job).collect();
-        self.has_measured_lag = true;
         self.replays.attempts.clear();
         Some(Batch::OneAtATime(jobs))
     }

@@ -83,12 +83,9 @@ pub(super) fn prefixes(
         idle.retain(|write| !accepted.contains(write));
         found.push(prefix);
     }
-    let mut last_places = Vec::new();
-    for write in all {
-        last_places.extend(before_limit(spec, &found, write, wants)?);
-    }
+    let last_places = together(all.into_iter().map(|write| before_limit(spec, &found, write, wants)))?;
     let joined = joined(spec, &found, wants)?;
-    let aimed = last_places.into_iter().chain(joined).map(|it| Prefix { is_aimed: true, ..it });
+    let aimed = last_places.into_iter().flatten().chain(joined).map(|it| Prefix { is_aimed: true, ..it });
     Ok(aimed.chain(found).collect())
 }
 
@@ -116,9 +113,14 @@ fn joined(
     let tried = candidates
         .iter()
         .map(|(earlier, writes)| try_after(spec, earlier, &Vec::from_iter(writes.clone()), wants));
-    let (prefixes, lacking): (Vec<_>, Vec<_>) = tried.partition(Result::is_ok);
+    together(tried)
+}
+
+/// All results, or else all that they lack, which then shares one batch and its waits.
+fn together<T>(all: impl Iterator<Item = Result<T, Vec<Sequence>>>) -> Result<Vec<T>, Vec<Sequence>> {
+    let (results, lacking): (Vec<_>, Vec<_>) = all.partition(Result::is_ok);
     if lacking.is_empty() {
-        return prefixes.into_iter().collect();
+        return results.into_iter().collect();
     }
     Err(lacking.into_iter().filter_map(Result::err).flatten().collect())
 }

@@ -29,6 +29,7 @@ fn found(kind: &str, requests: &str) -> Printed {
 #[test]
 fn dates_orders_and_bytes_on_which_controls_agree_are_compared() {
     found("date", SHOP).says("`# @ignore $.until` above `get`");
+    beside("tags broken", SHOP, "$audit").exits(1).says("put `# @ignore $.tags` above `get`.");
     found("order", SHOP).says("`# @unordered $.songs` above `get`");
     found("binary", SHOP).says("wrong-state");
     beside("order broken", &format!("# @unordered $.songs\n{SHOP}"), "$audit")
@@ -173,6 +174,8 @@ fn rare_noise_is_not_accused() {
 #[ignore = "long"]
 fn a_service_that_answers_202_is_read_when_it_rests() {
     found("worker", SHOP).says("wrong-state");
+    // The job of its write takes longer than that of its setup.
+    beside("queued correct", SHOP, "ordeal target check --requests api.http --url $url").exits(0);
     beside("worker broken", &SHOP.replace("/{{n}}", ""), "$audit")
         .exits(3)
         .says("the service may merge them");

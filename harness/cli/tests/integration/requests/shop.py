@@ -45,6 +45,10 @@ def order(key, row, verb, n):
     return change(key, row, "songs", list("abcdefg"), lambda it: it[1:] + it[:1])
 
 
+def tags(key, row, verb, n):
+    return change(key, row, "tags", [], lambda it: [*it, {"id": n, "name": f"t{n}"}])
+
+
 def total(key, row, verb, n):
     return change(key, row, "total", 0, lambda it: it + n)
 
@@ -246,6 +250,9 @@ def lease(key, row, verb, n):
 
 
 def create(key):
+    if KIND == "queued":
+        ROWS.setdefault(key, {})
+        return 202, {}
     if KIND == "session":
         with LOCKS[key]:
             ROWS[key]["items"] += 1
@@ -285,6 +292,11 @@ def signup(key, row, verb, n):
 
 binary = session = total
 welcome = signup
+
+
+def queued(key, row, verb, n):
+    threading.Timer(0.6, total, [key, row, verb, n]).start()
+    return 202, {}
 
 
 class Handler(BaseHTTPRequestHandler):
