@@ -36,13 +36,14 @@ impl<'t> Schedules<'t> {
         schedules
     }
 
-    /// The holds of this request in this race.
+    /// The holds of this request in this race. Within a rank, the likeliest is last.
     pub(in crate::requests) fn holds(&self, race: &Sequence, first: RequestStep) -> Vec<(HoldRank, Hold)> {
-        let mut of_request =
-            self.calls.iter().filter(|((_, step), _)| step.request == first.request).peekable();
-        let may_change =
-            of_request.peek().is_none() || of_request.any(|(_, calls)| calls.iter().any(|it| it.writes()));
-        let calls = self.calls.get(&(race.lead.clone(), first)).map_or(&[][..], Vec::as_slice);
+        let of_request = self.calls.iter().filter(|((_, step), _)| step.request == first.request);
+        let of_request = Vec::from_iter(of_request.map(|(_, calls)| calls));
+        let may_change = of_request.is_empty() || of_request.iter().copied().flatten().any(|it| it.writes());
+        // To count unread calls in each state would take a race each, which can find nothing.
+        let alike = of_request.first().copied().filter(|_| self.has_unread_calls);
+        let calls = self.calls.get(&(race.lead.clone(), first)).or(alike).map_or(&[][..], Vec::as_slice);
         // Most stores let a read see a part of a write, so only what a read changes is worth a hold.
         let has_read = race.pair().iter().any(|&request| self.spec.file.requests[request].kind == Kind::Read);
         let is_wanted = |(rank, _): &(HoldRank, _)| match rank {
@@ -56,11 +57,13 @@ impl<'t> Schedules<'t> {
             HoldRank::FirstChange if has_served => (HoldRank::Other, call),
             _ => (rank, call),
         };
-        holds_of(calls)
-            .map(ranked)
-            .filter(is_wanted)
-            .map(|(rank, call)| (rank, Hold { first, call }))
-            .collect()
+        let holds = holds_of(calls).map(ranked).filter(is_wanted);
+        let mut holds = Vec::from_iter(holds.map(|(rank, call)| (rank, Hold { first, call })));
+        if has_served {
+            // Nothing tells its calls apart, and a race mostly spans several, so the likeliest holds halve the request.
+            holds.sort_by_key(|(_, hold)| hold.call.map(usize::trailing_zeros));
+        }
+        holds
     }
 
     pub(in crate::requests) fn is_tried(&self, race: &Sequence, hold: Hold) -> bool {
@@ -78,4 +81,25 @@ impl<'t> Schedules<'t> {
 
 pub(in crate::requests) fn without_later_writes(race: &Sequence) -> Sequence {
     Sequence { lead: race.lead.clone(), writes: race.writes[..race.racing()].to_vec() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::read;
+    use super::*;
+
+    #[test]
+    fn unread_calls_are_counted_once_and_then_halved() {
+        let file = read("### add\nPOST /{{key}}/{{n}}\n### get\nGET /{{key}}\n");
+        let trials = Trials::default();
+        let spec = Specification::of(&file, &trials);
+        let add = |n| RequestStep { request: 0, n };
+        let calls = BTreeMap::from([((Vec::new(), add(10)), vec![CallEffect::Write; 8])]);
+        let schedules = Schedules { spec: &spec, calls, played: BTreeMap::new(), has_unread_calls: true };
+        let race = Sequence { lead: vec![add(1)], writes: vec![add(10), add(20)] };
+        let holds = schedules.holds(&race, add(20)).into_iter().rev();
+        let likely =
+            Vec::from_iter(holds.filter(|(rank, _)| *rank != HoldRank::Other).map(|(_, it)| it.call));
+        assert_eq!(likely, [4, 6, 2, 7, 5, 3, 1].map(Some));
+    }
 }
