@@ -315,6 +315,8 @@ impl Judging {
     fn serve(&mut self, analysis: &Analysis<'_>) -> Option<Batch> {
         let id = |lack: &MissingEvidence<'_>| (lack.need.rank(), lack.sequence.clone());
         let batches_max = |lack: &MissingEvidence<'_>| match lack.need {
+            // After a first violation, the other pairs get their races before a rare one gets all its tries.
+            Need::Tries { .. } if self.judged_keys.is_some() && analysis.has_failed() => SPARE_ATTEMPTS + 1,
             Need::Tries { .. } | Need::Later(_) => TRY_BATCHES_MAX,
             _ => SPARE_ATTEMPTS + 1,
         };
