@@ -19,7 +19,7 @@ use self::load::Load;
 use super::consumers::Consumers;
 use super::{Call, DONE, TAKEN, YES_OR_NO};
 use crate::load::draw::SKEW;
-use crate::promises::{REPEATS, Repeats, one_of, promised};
+use crate::promises::{REPEATS, Repeats, one_of, positive_or_none, promised};
 
 /// The workload's name.
 pub const NAME: &str = "jobs";
@@ -54,6 +54,13 @@ const ACKS: Promise = Promise {
     check: |text| one_of(text, &["final", "advisory"]),
 };
 
+const REDELIVERY: Promise = Promise {
+    name: "redelivery-ms",
+    about: "for how long a job that was taken goes to no other `take`, unless a fault, a timeout or a restart explains it",
+    default: "none",
+    check: positive_or_none,
+};
+
 /// The most queues, so that clients compete for jobs.
 const QUEUES_MAX: u64 = 4;
 
@@ -66,7 +73,7 @@ fn queues(plan: &Plan) -> u64 {
 pub struct Jobs;
 
 impl Workload for Jobs {
-    described_by_constants!(ACKS, REPEATS; SKEW; never_resent: vec!["take", "ack"]);
+    described_by_constants!(ACKS, REPEATS, REDELIVERY; SKEW; never_resent: vec!["take", "ack"]);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         Box::new(Load::new(plan, queues(plan)))
@@ -86,6 +93,7 @@ impl Workload for Jobs {
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let repeats = Repeats::of(plan, promised(plan, &ACKS) == "advisory");
-        vec![Box::new(completion_checker(repeats)), Box::new(Consumers("take")), Box::new(Stats)]
+        let held_ms = promised(plan, &REDELIVERY).parse().ok();
+        vec![Box::new(completion_checker(repeats, held_ms)), Box::new(Consumers("take")), Box::new(Stats)]
     }
 }

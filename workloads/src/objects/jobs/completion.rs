@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use ordeal_checkers::format::Asked;
 use ordeal_checkers::{Disturbances, Repeat};
-use ordeal_core::rules::{Cause, CheckerRules, Excuse, Rule};
+use ordeal_core::rules::{Cause, CheckerRules, Excuse, Ground, Rule};
 use ordeal_core::text::count;
 use ordeal_core::{Anomaly, Checker, EventKind, Finding, History, Key, Message, Operation, Phases, Remark};
 
@@ -47,13 +47,19 @@ const STAYS_FINISHED: Rule = Rule {
     causes: &[Cause::Plain("an `ack` succeeds before it is stored, or after the job has timed out")],
     evidence: "job(s) finished before a `take`",
 };
+const STAYS_HELD: Rule = Rule {
+    sentence: "A job that was taken is not delivered again before `redelivery-ms`",
+    anomalies: &["held-job-delivered"],
+    causes: &[Cause::Plain("two consumers read a job before either has claimed it")],
+    evidence: "job(s) taken without a fault",
+};
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[DELIVERED, REDELIVERED, ONLY_PUT])
-    .with_optional(&[STAYS_FINISHED])
+    .with_optional(&[STAYS_FINISHED, STAYS_HELD])
     .with_main(&[DELIVERED, REDELIVERED]);
 
-/// The checker. `repeats`: when an acknowledged job may be delivered again.
-pub(super) fn completion_checker(repeats: Repeats) -> impl Checker {
-    Batch::new(NAME, move |history, operations| check(history, operations, repeats))
+/// The checker. `repeats`: when an acknowledged job may be delivered again. `held_ms`: for how long another may not.
+pub(super) fn completion_checker(repeats: Repeats, held_ms: Option<u64>) -> impl Checker {
+    Batch::new(NAME, move |history, operations| check(history, operations, repeats, held_ms))
 }
 
 type OpRef<'a> = &'a Operation<'a>;
@@ -79,7 +85,7 @@ struct Job<'a> {
     refused_ack: Option<OpRef<'a>>,
 }
 
-fn check(history: &History, operations: &[Operation<'_>], repeats: Repeats) -> Finding {
+fn check(history: &History, operations: &[Operation<'_>], repeats: Repeats, held_ms: Option<u64>) -> Finding {
     let mut report = Report::default();
     let mut queues = BTreeMap::<Option<&Key>, Queue<'_>>::new();
     for op in operations {
@@ -120,6 +126,7 @@ fn check(history: &History, operations: &[Operation<'_>], repeats: Repeats) -> F
             job.check_end(number, end, &mut report);
         }
     }
+    let held = held_ms.map(|ms| check_holds(jobs(), ms, &explains, &mut report));
     let taken = jobs().filter(|job| !job.takes.is_empty()).count();
     let again = jobs().filter(|job| job.takes.len() > 1).count();
     let checked = format!("{} taken, {again} more than once", count(taken, "job"));
@@ -134,10 +141,57 @@ fn check(history: &History, operations: &[Operation<'_>], repeats: Repeats) -> F
         finding = finding.tested(&STAYS_FINISHED, queues.values().map(Queue::finished_before_a_take).sum());
     }
     finding = finding.excusing(&RULES, &STAYS_FINISHED, &explained);
+    if let Some((chances, explained)) = held {
+        finding = finding.tested(&STAYS_HELD, chances).excusing(&RULES, &STAYS_HELD, &explained);
+    }
     match standstill(&phases, operations) {
         Some(phrase) => finding.with_remarks(Remark::Standstill, [phrase]),
         None => finding,
     }
+}
+
+/// Reports the jobs that were delivered twice within this time. Returns how many could have been, and those with a cause.
+fn check_holds<'a>(
+    jobs: impl Iterator<Item = &'a Job<'a>>,
+    held_ms: u64,
+    explains: &dyn Fn(&Repeat) -> bool,
+    report: &mut Report,
+) -> (usize, Excuse) {
+    let mut chances = 0;
+    let mut explained =
+        Excuse::new(Ground::Allowed("A fault, a timeout or a restart can end a client's hold on a job"));
+    for job in jobs.filter(|job| job.is_stored()) {
+        let has_cause = |first: OpRef<'_>, again: OpRef<'_>| {
+            explains(&Repeat {
+                sent_ns: job.put.map_or(0, |put| put.invoke.time),
+                process: first.process(),
+                finish: first.index(),
+                taken_ns: ended_ns(first),
+                finished_ns: ended_ns(first),
+                again_ns: ended_ns(again).max(ended_ns(first)),
+                redelivery_ns: None,
+            })
+        };
+        chances += usize::from(job.takes.first().is_some_and(|first| !has_cause(first, first)));
+        for pair in job.takes.windows(2) {
+            let apart_ns =
+                ended_ns(pair[0]).max(ended_ns(pair[1])) - pair[0].invoke.time.min(pair[1].invoke.time);
+            if apart_ns >= held_ms * 1_000_000 {
+                continue;
+            }
+            let number = pair[0].output().cloned().unwrap_or_default();
+            let clause =
+                format!("job {number} was delivered twice within {} ms", apart_ns.div_ceil(1_000_000));
+            if has_cause(pair[0], pair[1]) || has_cause(pair[1], pair[0]) {
+                explained.note(|| clause);
+            } else {
+                let message = format!("{clause}, although `redelivery-ms` is {held_ms}.");
+                let found = anomaly("held-job-delivered", pair[0].key(), pair, message);
+                report.add(found.marking(format!("job {number} was still held")));
+            }
+        }
+    }
+    (chances, explained)
 }
 
 impl<'a> Queue<'a> {

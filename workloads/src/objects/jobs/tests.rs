@@ -2,7 +2,9 @@ use ordeal_core::{Event, Finding, History, Remark, Verdict};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::checking::by_hand::{CheckResult, VALID, checked, found, marks, outcomes, verdict_of};
+use crate::checking::by_hand::{
+    self, CheckResult, Line, VALID, checked, event, found, marks, outcomes, verdict_of,
+};
 use crate::objects::tests::script::{FINAL_MS, script, settled};
 
 /// These operations, between a job that is finished at once and a final read of the empty queue.
@@ -15,11 +17,11 @@ fn history(operations: &Value, others: Vec<Event>) -> History {
 }
 
 fn verdict(operations: &Value, repeats: Repeats, others: Vec<Event>) -> CheckResult {
-    verdict_of(&completion_checker(repeats), &history(operations, others))
+    verdict_of(&completion_checker(repeats, None), &history(operations, others))
 }
 
 fn finding(operations: &Value) -> Finding {
-    checked(&completion_checker(Repeats::Never), &history(operations, settled()))
+    checked(&completion_checker(Repeats::Never, None), &history(operations, settled()))
 }
 
 #[test]
@@ -99,7 +101,7 @@ fn a_standstill_is_told_from_lost_jobs() {
 #[test]
 fn a_finished_job_is_only_a_chance_if_its_queue_is_asked_again() {
     let operations = json!([[1, 2, "put", 1, 1], [3, 4, "take", null, 1], [5, 6, "ack", 1, true]]);
-    let finding = checked(&completion_checker(Repeats::Never), &script(&operations, Vec::new()));
+    let finding = checked(&completion_checker(Repeats::Never, None), &script(&operations, Vec::new()));
     assert_eq!(outcomes(&finding, &completion::RULES)[3], "not tested");
 }
 
@@ -110,4 +112,26 @@ fn a_lost_job_may_hide_one_that_was_not_delivered_again() {
         json!([[10, 11, "put", 2, 2], take(12), take(14), [16, 17, "ack", 2, true], [18, 19, "put", 3, 3]]);
     let expected = ["broken × 1", "not tested", "2 delivered jobs", "not tested"];
     assert_eq!(outcomes(&finding(&lost), &completion::RULES), expected);
+}
+
+#[test]
+fn a_held_job_goes_to_no_other_client_without_a_cause() {
+    let check = |again_ms: u64, faults: Vec<Event>| {
+        let line = |ms, f, input, output, client| Line::new(ms, f, input, output).on("a").by(client);
+        let lines = [
+            line(10, "put", json!(1), json!(1), 0),
+            line(20, "take", Value::Null, json!(1), 0),
+            line(again_ms, "take", Value::Null, json!(1), 1),
+            line(900, "ack", json!(1), json!(true), 1),
+            line(FINAL_MS + 1, "take", Value::Null, Value::Null, 0),
+            line(FINAL_MS + 1, "take", Value::Null, Value::Null, 1),
+        ];
+        let obligations = vec![event(0, "info", "obligations", &json!(["faults"]))];
+        let history = by_hand::history(&lines, [obligations, faults, settled()].concat());
+        verdict_of(&completion_checker(Repeats::Never, Some(500)), &history)
+    };
+    assert_eq!(check(21, Vec::new()), found("held-job-delivered"));
+    assert_eq!(check(514, Vec::new()), found("held-job-delivered"));
+    assert_eq!(check(515, Vec::new()), VALID);
+    assert_eq!(check(300, by_hand::fault("kill", &json!({"nodes": ["n1"]}), 100, 200)), VALID);
 }
