@@ -15,6 +15,7 @@ use ordeal_core::{
 use ordeal_images::Image;
 use ordeal_os::mutex::lock;
 use ordeal_workloads::forward::Contract;
+use ordeal_workloads::http::HttpClient;
 use ordeal_workloads::{Entry, Pattern, Service, find_pattern, objects, requests};
 
 use super::client::{CommandClient, Survivors};
@@ -259,8 +260,12 @@ impl ManifestTarget {
                 let serves = self.layout.topology.role_of(node.index).is_none_or(|role| role.clients);
                 let has_contract = self.manifest.workload != Plan::COMMAND && role.client.is_none();
                 let service = Arc::new(self.service(node).map_err(|why| why.to_string())?);
-                let gets_requests = serves && self.manifest.workload == requests::NAME;
-                service.during(ready::path(address, path, serves && has_contract, gets_requests)).await
+                let mut http = HttpClient::new(address);
+                if serves && self.manifest.workload == requests::NAME {
+                    // It may refuse another `Host` than that of its requests.
+                    http = http.like_an_editor();
+                }
+                service.during(ready::path(http, address, path, serves && has_contract)).await
             }
             Some(Ready::Condition(Condition::Port(port))) => ready::any_port(node, &[*port]).await,
             Some(Ready::Condition(Condition::Log(text))) => {

@@ -70,20 +70,17 @@ pub(super) async fn any_port(node: &NodeSpec, ports: &[u16]) -> Result<(), Strin
     Err(refusals.join(", "))
 }
 
-/// Whether the path answers 2xx, or 501 if the server may lack it. A server that gets a file of requests is asked as
-/// those ask it, because it may refuse another `Host`.
+/// Whether the path answers 2xx, or 501 if the server may lack it.
 ///
 /// # Errors
 /// As [`port`].
 pub(super) async fn path(
+    mut http: HttpClient,
     address: SocketAddr,
     path: &str,
     may_lack_it: bool,
-    gets_requests: bool,
 ) -> Result<(), String> {
     let asked = format!("GET http://{address}{path}");
-    let http = HttpClient::new(address);
-    let mut http = if gets_requests { http.like_an_editor() } else { http };
     match crate::probe::send(&mut http, Method::GET, path, &[]).await {
         Ok(reply) if (200..=299).contains(&reply.status) => Ok(()),
         Ok(reply) if may_lack_it && HttpStatus(reply.status) == HttpStatus::NOT_IMPLEMENTED => Ok(()),

@@ -148,7 +148,10 @@ async fn start_services(
 
 /// Sets up a role, or else the system.
 async fn set_up(config: &RunConfig, role: Option<&Role>, spec: &ClusterSpec) -> Result<(), RunError> {
-    let _wait = config.progress.waits.begin("each setup program", ordeal_os::SETUP_TIMEOUT);
+    let _wait = config.progress.waits.begin(
+        "each setup program, unless the manifest's `ready-timeout` is longer",
+        ordeal_os::SETUP_TIMEOUT,
+    );
     let done = match role {
         Some(role) => config.target.set_up_role(role, spec).await,
         None => config.target.set_up(spec).await,

@@ -1,6 +1,7 @@
 //! How the programs of a manifest are started: those of a node, and those that the harness runs for it.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use ordeal_core::speed::in_real_time;
 use ordeal_core::{ClusterSpec, Launch, NodeSpec, TargetError, names};
@@ -92,7 +93,11 @@ impl ManifestTarget {
         let folders = Vec::from_iter(cluster.nodes.iter().map(|node| node.data_dir.clone()));
         let begin = move || Vec::from_iter(folders.iter().filter_map(|folder| SetupWrites::begin(folder)));
         let written = threads::blocking(begin).await.map_err(|e| e.to_string())?;
-        program.run(in_real_time(SETUP_TIMEOUT)).await.map_err(|why| format!("`{key}` of {owner}: {why}"))?;
+        let ready_timeout = Duration::from_millis(self.manifest.defaults().ready_timeout_ms.unwrap_or(0));
+        program
+            .run(in_real_time(SETUP_TIMEOUT.max(ready_timeout)))
+            .await
+            .map_err(|why| format!("`{key}` of {owner}: {why}"))?;
         threads::blocking(move || written.into_iter().for_each(SetupWrites::sync))
             .await
             .map_err(|e| e.to_string())
