@@ -98,7 +98,7 @@ enum Reason {
     OutdatedRead,
     Held,
     Lock,
-    /// It is the first change of its table by its request, or a commit.
+    /// It is its request's first change of its table with that verb, or a commit.
     Write,
     /// It is its request's last read of a table before a write of that table.
     Read,
@@ -125,7 +125,10 @@ fn shown(schedule: &Schedule) -> Vec<(&StoreCall, Reason)> {
             }
             CallEffect::Lock => Some(Reason::Lock),
             CallEffect::Commit | CallEffect::Write => Some(Reason::Write),
-            CallEffect::Change => calls[..at].iter().filter(is_like).all(is_read).then_some(Reason::Write),
+            CallEffect::Change => {
+                let mut earlier = calls[..at].iter().filter(is_like);
+                earlier.all(|it| is_read(it) || verb(it) != verb(&calls[at])).then_some(Reason::Write)
+            }
             CallEffect::Read => calls[at + 1..]
                 .iter()
                 .find(is_like)
@@ -138,6 +141,10 @@ fn shown(schedule: &Schedule) -> Vec<(&StoreCall, Reason)> {
     shown.truncate(STATEMENTS_MAX);
     shown.sort_unstable_by_key(|(_, at)| *at);
     shown.into_iter().map(|(reason, at)| (&calls[at], reason)).collect()
+}
+
+fn verb(call: &StoreCall) -> Option<&str> {
+    call.statement.as_deref()?.split(' ').next()
 }
 
 /// What shows that a read is outdated: the other request makes a write take effect between it and a write of the reader.
@@ -208,7 +215,7 @@ mod tests {
             effect: match &text[1..2] {
                 "r" => CallEffect::Read,
                 "l" => CallEffect::Lock,
-                "w" => CallEffect::Change,
+                "w" | "d" => CallEffect::Change,
                 _ if text.len() == 2 => CallEffect::Commit,
                 _ => CallEffect::Write,
             },
@@ -250,6 +257,11 @@ mod tests {
     #[test]
     fn a_lock_is_shown_although_its_table_is_not_written() {
         assert_eq!(shown_of(2, "Alt Arx Awx Blt Ac Brx Bwx Bc"), "Alt Arx Awx Blt Ac Brx Bwx Bc");
+    }
+
+    #[test]
+    fn an_insertion_after_a_deletion_is_shown() {
+        assert_eq!(shown_of(1, "Adx Bdx Bwx Bwx Bc Awx Ac"), "Adx Bdx Bwx Bc Awx Ac");
     }
 
     #[test]

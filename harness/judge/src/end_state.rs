@@ -28,7 +28,7 @@ pub(crate) fn finding(history: &History, others: &Findings) -> Option<(Subject, 
     let mut finding = Finding::new(finding_names::END_STATE, verdict, parts.join("; "));
     if let Some(ms) = waited_ms.filter(|_| others.iter().any(|(_, it)| it.verdict == Verdict::Invalid)) {
         let note = format!(
-            "the final reads waited {} for replicas to catch up; if repairs take longer, raise `settle-ms` in the manifest",
+            "the final reads waited {} for what was missing; if that may come later, raise `settle-ms` in the manifest",
             seconds(ms)
         );
         finding = finding.with_remarks(Remark::Note, [note]);

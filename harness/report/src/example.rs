@@ -75,7 +75,7 @@ pub struct CitedRequest {
     pub place: String,
     /// What was asked and answered.
     pub exchange: Exchange,
-    /// If its result is the wrong one: what is wrong with it, or an empty string.
+    /// If its result is the wrong one: what is wrong with it. In a stored verdict, that may be empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wrong: Option<String>,
 }
@@ -138,7 +138,7 @@ impl<'j> Examples<'j> {
         let pairs = BTreeSet::from_iter(alike.map(|race| [race.first.clone(), race.second.clone()]));
         let shown = evidence(&self.known, anomaly, self.judged.history);
         let requests = Vec::from_iter(shown.iter().map(|op| self.request(anomaly, op, &shown)));
-        let has_mark = anomaly.mark.is_some() && requests.iter().any(|request| request.wrong.is_some());
+        let has_mark = requests.iter().any(|request| request.wrong.is_some());
         let mut explanation = Vec::new();
         if !has_mark {
             explanation.push(anomaly.message.headline().to_owned());
@@ -232,7 +232,8 @@ impl<'j> Examples<'j> {
             span_ns: pairs::is_stamped(self.judged.history).then(|| span(op)),
             place,
             exchange: exchange.with_names(&names),
-            wrong: is_blamed.then(|| names.in_message(anomaly.mark.as_deref().unwrap_or_default())),
+            wrong: is_blamed
+                .then(|| names.in_message(anomaly.mark.as_deref().unwrap_or(anomaly.message.headline()))),
         }
     }
 }

@@ -333,7 +333,7 @@ fn written(value: &Value, focus: Focus<'_>) -> String {
         }
         Value::Array(items) => match element(value, focus) {
             Some((_, item)) => format!("[{} among {} items]", written(item, focus), items.len()),
-            None => match subjects(focus).first().filter(|it| !mentions(value, it)) {
+            None => match missing(items, focus).filter(|it| !mentions(value, it)) {
                 Some(id) => format!("[{} items, none with {id}]", items.len()),
                 None => format!("[{} items]", items.len()),
             },
@@ -349,6 +349,11 @@ fn written(value: &Value, focus: Focus<'_>) -> String {
         }
         other => other.to_string(),
     }
+}
+
+/// What a list may lack. Among records, a bare number would not say which field it is about.
+fn missing<'f>(items: &[Value], focus: Focus<'f>) -> Option<&'f str> {
+    subjects(focus).first().copied().filter(|it| !items[0].is_object() || focus.ids.contains(it))
 }
 
 /// Whether it is a record, or a map with an element that the focus names.

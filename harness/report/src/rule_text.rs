@@ -346,9 +346,7 @@ mod tests {
     fn an_example_after_a_fault_names_it() {
         let text = text(vec![invalid(vec![stale(4)])], Length::Short);
         assert!(
-            text.contains(
-                "← wrong\n      It is stale\n      During kill. Usual cause: a restart, or a cache."
-            ),
+            text.contains("← It is stale\n      During kill. Usual cause: a restart, or a cache."),
             "{text}"
         );
     }

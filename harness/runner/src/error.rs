@@ -25,8 +25,8 @@ pub enum RunError {
     /// Operations fail in a way that cannot be a state of the system, such as a wrong protocol.
     #[error(
         "{0}\n    The run was stopped before its load, because nothing can be tested like this. See the operation's form \
-         in harness/manual/reference/client-protocol.md or in the contract of the use case, and the system's \
-         output in nodes/."
+         in harness/manual/reference/client-protocol.md or in the contract of the use case, and the output \
+         of the system and of its clients in nodes/."
     )]
     NoContact(String),
     /// A fault could not be prepared.

@@ -38,7 +38,8 @@ pub(crate) fn last_output(home: &Path) -> Vec<String> {
 
 /// The last lines of a log.
 pub(crate) fn last_lines(log: &Path) -> Vec<String> {
-    let text = ordeal_os::tail::of_file(log, LAST_BYTES).unwrap_or_default();
+    let text =
+        ordeal_os::text::without_colours(&ordeal_os::tail::of_file(log, LAST_BYTES).unwrap_or_default());
     let mut lines: Vec<String> = text.lines().rev().take(LAST_LINES).map(last_frame).collect();
     lines.reverse();
     lines

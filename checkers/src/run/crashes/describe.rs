@@ -202,7 +202,9 @@ impl Stops {
             crash
                 .alternatives
                 .push("`restart` does not excuse an error before any fault or burst.".to_owned());
-        } else if let Some(policy) = restart_policy(exit.code()) {
+        } else if let Some(policy) = restart_policy(exit.code())
+            && !cause.exception.as_deref().is_some_and(super::is_panic)
+        {
             crash.alternatives.push(format!(
                 "If it exits on purpose, so that a supervisor starts it again, give it `restart = \"{policy}\"` in the manifest."
             ));
@@ -253,6 +255,11 @@ mod tests {
             crash_with_cause(&[], &exit, &event, &cause).message
         };
         assert!(message(Some("panic: out of range"), "").ends_with("; it reported `panic: out of range`."));
+        let cause = LogCause { exception: Some("panic: out of range".to_owned()), last_line: None };
+        assert!(
+            crash_with_cause(&[], &exit, &event, &cause).alternatives.is_empty(),
+            "no `restart` excuses it"
+        );
         assert!(message(None, "main.go:28 +0x20").ends_with("; it last printed `main.go:28 +0x20`."));
         assert!(message(None, "bye").ends_with("`main.go:28 +0x20`.\nThe likely cause: bye"));
     }

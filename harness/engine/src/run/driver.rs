@@ -64,7 +64,11 @@ impl ClusterDriver for PlanDriver<'_> {
                 let (events, dir) = (self.events.clone(), config.dir.clone());
                 tokio::spawn(show_findings_so_far(config.clone(), move |run| {
                     if let Ok(run) = masked(run) {
-                        events.send(Event::ViolationsCertain(&run.judged(&dir)));
+                        // Its scripts are only numbered and written at the end.
+                        events.send(Event::ViolationsCertain(&ordeal_report::Judged {
+                            dir: None,
+                            ..run.judged(&dir)
+                        }));
                     }
                 }));
             }

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use ordeal_core::speed::in_real_time;
+use ordeal_core::text::count;
 use ordeal_core::{Container, ExitReason, TimeLimit};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -43,9 +44,12 @@ impl LocalCluster {
         let id = &self.spec.nodes[node].id;
         let exit = self.state(node).last_exit.clone().filter(|_| self.init_pid(node).is_none());
         let name = self.name(node);
-        let ended = match &exit {
-            Some(exit) => format!("{name} exited ({exit})"),
-            None => format!("{name} is running"),
+        let ended = match (&exit, self.exits(node)) {
+            (Some(exit), _) => format!("{name} exited ({exit})"),
+            (None, (exits @ 1.., Some(last))) => {
+                format!("{name} was restarted after {} ({last})", count(exits as usize, "exit"))
+            }
+            (None, _) => format!("{name} is running"),
         };
         let in_image = self.state(node).container.is_some();
         let foreground = match exit.is_some_and(|exit| exit.code() == Some(0)) {

@@ -48,7 +48,7 @@ impl<'t> Case<'t> {
         };
         let fit = sample.trial.writes.iter().enumerate().map(fit).min().unwrap_or(Fit::Explained);
         match self.mismatch(spec, sample) {
-            Some(Mismatch::ShiftedTime(_) | Mismatch::RevertedName(_)) => Fit::WrongState,
+            Some(Mismatch::ShiftedTime(_)) => Fit::WrongState,
             Some(Mismatch::LostName(_) | Mismatch::TwoNames(_)) => fit.min(Fit::WrongAnswer),
             None => fit,
         }
@@ -90,7 +90,6 @@ impl<'t> Case<'t> {
         };
         let counts = |mismatch: &Mismatch| match mismatch {
             _ if spec.unsteady.contains(mismatch) => false,
-            Mismatch::RevertedName(_) => true,
             Mismatch::LostName(write) => is_due(*write),
             Mismatch::TwoNames(write) => is_due(*write) && spec.file.requests[*write].method == "POST",
             Mismatch::ShiftedTime((read, path)) => {
@@ -106,8 +105,7 @@ impl<'t> Case<'t> {
             return None;
         }
         let fitting = self.fitting(spec, &Vec::from_iter(self.reads()));
-        let reverted = self.reverted_name().cloned().map(Mismatch::RevertedName);
-        reverted.or_else(|| fitting.into_iter().find_map(|it| self.mismatch(spec, it)))
+        fitting.into_iter().find_map(|it| self.mismatch(spec, it))
     }
 
     pub(super) fn is_same_request_twice(&self, spec: &Specification<'t>) -> bool {

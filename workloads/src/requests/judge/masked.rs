@@ -22,8 +22,6 @@ pub(super) enum Mismatch {
     TwoNames(usize),
     /// A time lies minutes earlier or later, counted from the beginning of each key.
     ShiftedTime(Field),
-    /// A late read lacks the name that a write has returned, or again has one from before the race.
-    RevertedName(Field),
 }
 
 /// Where a late read has gone back on the random names in the read directly after the writes. It cannot be told while a

@@ -106,6 +106,7 @@ impl Pairs {
         }
         let unjudged = analysis.unread.iter().chain(&analysis.unreplayed).filter(|it| it.writes.len() > 1);
         let unjudged = BTreeSet::from_iter(unjudged.map(|it| it.scenario().pair()));
+        let suspected = BTreeSet::from_iter(analysis.suspects.iter().map(|it| &it.case.trial.key));
         let row = |pair: [usize; 2]| {
             let cases = by_pair.get(&pair).map_or(&[][..], Vec::as_slice);
             let needed = analysis.terms.needed(pair).unwrap_or_default();
@@ -122,7 +123,8 @@ impl Pairs {
                 _ if cases.iter().any(|it| it.fit == Fit::AnswerOnly) => Outcome::OddAnswers,
                 _ => Outcome::Held,
             };
-            let wrong_keys = cases.iter().filter(|it| it.fit.is_wrong()).count();
+            let wrong_keys =
+                cases.iter().filter(|it| it.fit.is_wrong() || suspected.contains(&it.trial.key)).count();
             Row {
                 object: file.name.clone(),
                 requests: pair.map(|it| file.requests[it].name.clone()),

@@ -2,7 +2,7 @@
 //!
 //! Replays give the answers. They and the controls beside the races show which parts of an answer are noise.
 
-use std::cell::OnceCell;
+use std::cell::{LazyCell, OnceCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -67,6 +67,8 @@ pub(in crate::requests) struct Specification<'t> {
     pub(super) under_load: BTreeSet<(usize, Option<u16>)>,
     /// The mismatches that need no race.
     pub(super) unsteady: BTreeSet<Mismatch>,
+    /// The fields that go back on a random name without a race.
+    reverting: BTreeSet<Field>,
     /// The counters that are not compared because they were reset.
     pub(super) resets: Vec<Field>,
     /// The writes that have succeeded in a replay.
@@ -132,6 +134,7 @@ impl<'t> Specification<'t> {
             disturbance,
             under_load: BTreeSet::new(),
             unsteady: BTreeSet::new(),
+            reverting: BTreeSet::new(),
             resets,
             accepted: BTreeSet::new(),
             usual: BTreeSet::new(),
@@ -231,7 +234,7 @@ impl<'t> Specification<'t> {
             match trial.late.iter().rfind(is_own) {
                 Some(own) if own.status() == due.status() => {
                     self.compare(Moment::Late, own, due);
-                    self.unsteady.extend(reverted_names(trial, own).into_iter().map(Mismatch::RevertedName));
+                    self.reverting.extend(reverted_names(trial, own));
                 }
                 Some(own) if matches!(own.status(), Some(200..300 | 404 | 410)) => {
                     self.widenings += 1;
@@ -246,9 +249,10 @@ impl<'t> Specification<'t> {
     /// A field of a late read that has gone back on a random name, which only its mask hides, and which no replay or
     /// control does.
     pub(super) fn reverted_name(&self, trial: &Trial, late: &Exchange) -> Option<Field> {
+        let hidden = LazyCell::new(|| self.hidden(Moment::Late, late.step.request));
         reverted_names(trial, late).into_iter().find(|field| {
-            matches!(self.hidden(Moment::Late, field.0).get(&field.1), Some(Hidden::Words | Hidden::Value))
-                && !self.unsteady.contains(&Mismatch::RevertedName(field.clone()))
+            matches!(hidden.get(&field.1), Some(Hidden::Words | Hidden::Value))
+                && !self.reverting.contains(field)
         })
     }
 

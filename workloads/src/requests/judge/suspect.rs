@@ -136,7 +136,11 @@ impl<'t> Suspect<'t> {
         match self.symptom {
             _ if self.case.trial.scenario().racing() < 2 => false,
             _ if spec.file.requests[self.case.pair()[0]].kind == Kind::Setup => false,
-            Symptom::NoOrder => self.flaw != Flaw::StaleRead && self.case.decisive_mismatch(spec).is_none(),
+            Symptom::NoOrder => {
+                self.flaw != Flaw::StaleRead
+                    && self.case.reverted_name().is_none()
+                    && self.case.decisive_mismatch(spec).is_none()
+            }
             Symptom::Failure(failed) => failed.status().is_some() && !failed.is_busy(),
             Symptom::Repeat(_) => false,
         }

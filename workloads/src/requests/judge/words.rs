@@ -145,6 +145,13 @@ pub(super) fn comparison<'t>(
         lines.push(format!("In order: {order}.{state}"));
     }
     lines.dedup();
+    lines.extend(case.reverted_name().map(|(read, path)| {
+        format!(
+            "In `{}`, {} had a new value directly after the writes, which a later read no longer shows.",
+            file.requests[*read].name,
+            written_path(path)
+        )
+    }));
     lines.extend(case.decisive_mismatch(spec).map(|mismatch| match mismatch {
         Mismatch::LostName(write) => format!(
             "`{}` returned a new name. In order, the reads show that value, but here they do not.",
@@ -153,11 +160,6 @@ pub(super) fn comparison<'t>(
         Mismatch::TwoNames(write) => format!(
             "In order, both `{}` requests return one new name, but here each has returned its own.",
             file.requests[write].name
-        ),
-        Mismatch::RevertedName((read, path)) => format!(
-            "In `{}`, {} had a new value directly after the writes, which a later read no longer shows.",
-            file.requests[read].name,
-            written_path(&path)
         ),
         Mismatch::ShiftedTime((read, path)) => format!(
             "In `{}`, the time {} lies more than a minute earlier or later than in order.",
@@ -180,7 +182,7 @@ pub(super) fn recurrence(spec: &Specification<'_>, violation: &Violation<'_, '_>
     };
     let mut text = format!("Seen on {keys}, and again in {tries} tries without faults.");
     if violation.flaw != Flaw::RepeatedValue {
-        text += &format!(" One at a time, {controls} controls went wrong.");
+        text += &format!(" One at a time, {controls} controls differed.");
     }
     if needs_load && violation.example.has_script(spec) {
         text += &format!(
@@ -204,11 +206,12 @@ pub(super) fn way_to_accept<'t>(
     let is_part = closest.len() <= 2 && closest.iter().all(|(_, path)| !path.is_empty());
     let (directive, fields) = match symptom {
         Symptom::Repeat(repeat) => ("ignore", vec![repeat.field.clone()]),
+        Symptom::NoOrder if closest.is_empty() && case.reverted_name().is_some() => {
+            ("ignore", Vec::from_iter(case.reverted_name().cloned()))
+        }
         Symptom::NoOrder if closest.is_empty() => {
             match (case.decisive_mismatch(spec), case.reordered_list(spec)) {
-                (Some(Mismatch::ShiftedTime(field) | Mismatch::RevertedName(field)), _) => {
-                    ("ignore", vec![field])
-                }
+                (Some(Mismatch::ShiftedTime(field)), _) => ("ignore", vec![field]),
                 (Some(Mismatch::LostName(_) | Mismatch::TwoNames(_)), _) => return None,
                 (None, Some(list)) => ("unordered", vec![list]),
                 (None, None) => ("ignore", vec![case.misplaced_field(spec)?]),
@@ -323,7 +326,10 @@ fn contrast(mut values: Vec<Value>) -> Vec<Value> {
     for item in lists[0].clone() {
         let places: Option<Vec<usize>> =
             lists.iter().map(|list| list.iter().position(|it| *it == item)).collect();
-        if let Some(places) = places {
+        let copies =
+            BTreeSet::from_iter(lists.iter().map(|list| list.iter().filter(|it| **it == item).count()));
+        // A duplicate only shows beside its original.
+        if let Some(places) = places.filter(|_| copies != BTreeSet::from([1, 2])) {
             lists.iter_mut().zip(places).for_each(|(list, at)| _ = list.remove(at));
             common = vec![Value::from("…")];
         }
@@ -464,4 +470,17 @@ pub(in crate::requests) fn tour(spec: &Specification<'_>) -> Vec<String> {
     lines.extend(not_compared(spec).into_iter().map(|parts| format!("not compared: {parts}")));
     lines.extend(skipped_reads(spec));
     lines
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_contrast_shows_both_copies_of_a_duplicate() {
+        let values = vec![json!(["b", "a", "a"]), json!(["b", "a"])];
+        assert_eq!(contrast(values), [json!(["…", "a", "a"]), json!(["…", "a"])]);
+    }
 }
