@@ -7,6 +7,7 @@
 //! may show a panic that the process survived.
 
 pub(crate) mod describe;
+mod panic_lines;
 
 use std::collections::BTreeMap;
 
@@ -18,6 +19,7 @@ use ordeal_core::{
 };
 
 use self::describe::{LogCause, Stops, is_fatal_signal};
+use self::panic_lines::{is_panic, is_rust_panic};
 use crate::finding::about::About;
 use ordeal_core::text::{count, cut, listed};
 
@@ -166,24 +168,6 @@ impl Intake for CrashReports {
         let is_incomplete = !anomalies.is_empty() && !excused.is_empty();
         Finding { anomalies, incomplete: is_incomplete.then(|| listed(&excused, 5, "; ")), ..finding }
     }
-}
-
-/// Whether a line reports that a process, or a thread of it, crashed.
-fn is_panic(line: &str) -> bool {
-    // Go's runtime prints these in the first column; elsewhere the same words are ordinary prose.
-    let go = line.starts_with("panic: ")
-        || line.starts_with("fatal error: ")
-        || (line.starts_with("goroutine ") && line.trim_end().ends_with("[running]:"));
-    let c = line.contains("SIGSEGV") || line.contains("assertion failed") || line.contains("Assertion `");
-    go || c || is_rust_panic(line)
-}
-
-/// `thread 'main' panicked at …`, with or without the thread's number; or, from a program's own hook, `panicked at`
-/// and a place in the source.
-fn is_rust_panic(line: &str) -> bool {
-    let Some((before, after)) = line.split_once("panicked at") else { return false };
-    let mut places = after.split(".rs:").skip(1);
-    before.contains("thread '") || places.any(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
 }
 
 /// Whether a panic of [`panics_in_log`] comes from a check of the language or the processor, such as an index out of

@@ -9,6 +9,7 @@ use ordeal_core::{
 };
 use serde_json::json;
 
+use super::panic_lines::is_panic;
 use crate::at_time;
 use crate::finding::format::quoted;
 use crate::finding::wording::LONGEST;
@@ -203,7 +204,7 @@ impl Stops {
                 .alternatives
                 .push("`restart` does not excuse an error before any fault or burst.".to_owned());
         } else if let Some(policy) = restart_policy(exit.code())
-            && !cause.exception.as_deref().is_some_and(super::is_panic)
+            && !cause.exception.as_deref().is_some_and(is_panic)
         {
             crash.alternatives.push(format!(
                 "If it exits on purpose, so that a supervisor starts it again, give it `restart = \"{policy}\"` in the manifest."
