@@ -27,6 +27,7 @@ const PROMISES: &[(&str, &str, &str)] = &[
     ("counter", "amounts", "any"),
     ("queue", "delivery", "exactly-once"),
     ("queue", "repeats", "any-time"),
+    ("jobs", "redelivery-ms", "500"),
     ("log", "without", "poll"),
     ("append", "level", "read-uncommitted"),
     ("append", "level", "read-committed"),

@@ -84,6 +84,7 @@ fn further_checkers(entry: &Entry, mut plan: Plan) -> Vec<Box<dyn Checker>> {
         ("loss", "latest"),
         ("reads", "after-write"),
         ("lease-ms", "1000"),
+        ("redelivery-ms", "500"),
     ];
     let workload = (entry.build)();
     for (name, value) in promises {

@@ -180,8 +180,9 @@ fn check_holds<'a>(
                 continue;
             }
             let number = pair[0].output().cloned().unwrap_or_default();
+            let apart_ms = apart_ns.div_ceil(1_000_000);
             let clause =
-                format!("job {number} was delivered twice within {} ms", apart_ns.div_ceil(1_000_000));
+                format!("{} with job {number}, its second delivery within {apart_ms} ms", answered(pair[1]));
             if has_cause(pair[0], pair[1]) || has_cause(pair[1], pair[0]) {
                 explained.note(|| clause);
             } else {

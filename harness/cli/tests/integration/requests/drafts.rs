@@ -239,7 +239,7 @@ fn an_object_may_be_allowed_and_need_the_root_of_a_tree_a_later_kind_and_a_domai
     folder.call(&check).exits(3).prints("`# @allow users groups`");
     folder.write("login.http", "# @allow users\n");
     folder.call(&check).exits(3).prints(r#"for {"kind": "file", "name": "{ {key}}.test."}"#);
-    folder.write("login.http", &format!("# @allow users\n{LOGIN}"));
+    folder.write("login.http", format!("# @allow users\n{LOGIN}"));
     folder.call(&check).exits(0).begins("1 of 2 writes drafted");
 }
 
