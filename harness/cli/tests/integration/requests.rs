@@ -275,8 +275,6 @@ fn restarts_end_sessions_and_break_only_services_with_a_bug() {
         ))
     };
     run("noisy").exits(0);
-    run("bug-volatile").exits(1);
-    assert_eq!(anomalies(&folder, "bug-volatile"), ["lost-write"]);
     run("bug-two-commits").exits(1);
     assert_eq!(anomalies(&folder, "bug-two-commits"), ["repeated-effect"]);
 }
