@@ -1,7 +1,7 @@
 //! Tests `stocks` on services other than the reference nodes.
 
 use crate::applications::need_postgresql_and;
-use crate::common::{Folder, call, need_sandbox};
+use crate::common::{Folder, call};
 
 #[test]
 #[ignore = "long"]
@@ -10,13 +10,6 @@ fn the_core_is_valid_on_one_database_unless_each_server_has_a_cache() {
     let run = "run stocks --target postgresql-app --faults none --for 1s --keys 2";
     Folder::new().call(run).exits(0).says("pattern=false");
     Folder::new().call(&format!("{run} -o flaw=price-cache")).exits(1);
-}
-
-#[test]
-#[ignore = "long"]
-fn the_reference_serves_the_core() {
-    need_sandbox();
-    Folder::new().call("run stocks --promise pattern=false --faults none --for 1s --keys 2").exits(0);
 }
 
 #[test]
