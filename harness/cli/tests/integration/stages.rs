@@ -69,7 +69,7 @@ fn raft_without_primary(arguments: &str) -> Folder {
 #[ignore = "long"]
 fn a_leader_that_nobody_names_is_found_and_cut_off() {
     raft_without_primary(r#""--bug", "read-without-read-index""#)
-        .call("run --target . --stages failover,split")
+        .call("run --target . --stages failover,split --stop-at-violation=stale-answer")
         .exits(1)
         .says("stale-answer");
     raft_without_primary("")
