@@ -6,10 +6,12 @@ use std::path::Path;
 
 use ordeal_checkers::{Budget, JUDGES, MODELS, Options};
 use ordeal_core::{EventKind, History, Limits, Operation, Verdict};
-use ordeal_simulator::{Events, OBJECTS, Object, ObjectEntry, Parameters, simulate};
+use ordeal_simulator::{Events, OBJECTS, Object, ObjectEntry, Parameters, Violation, simulate};
 
 /// The number of histories for each violation of each model.
-const SEEDS: u64 = 12;
+const HISTORIES: usize = 6;
+/// The first six give each shape of history once. The others replace those into which a violation does not fit.
+const SEEDS: [u64; 12] = [0, 1, 2, 4, 5, 9, 3, 6, 7, 8, 10, 11];
 
 fn simulated(parameters: &Parameters) -> Option<History> {
     let events = Events::new(parameters.object, simulate(parameters).ok()?).collect();
@@ -24,8 +26,7 @@ fn only_reads(op: &Operation<'_>) -> bool {
 
 /// Histories in which the simulator has planted each violation of an object.
 fn planted(entry: &ObjectEntry) -> Vec<History> {
-    let cases = entry.violations.iter().flat_map(|it| (0..SEEDS).map(move |seed| (*it, seed)));
-    let histories = cases.filter_map(|(violation, seed)| {
+    let history = |violation: Violation, seed: u64| {
         let parameters = Parameters {
             operations: 60,
             clients: 2 + seed % 3,
@@ -38,8 +39,12 @@ fn planted(entry: &ObjectEntry) -> Vec<History> {
         // Some violations seldom fit into a short history.
         let longer = || simulated(&Parameters { operations: 300, clients: 4, gap: 500, ..parameters });
         simulated(&parameters).or_else(longer)
-    });
-    histories.collect()
+    };
+    let mut histories = Vec::new();
+    for &violation in entry.violations {
+        histories.extend(SEEDS.into_iter().filter_map(|seed| history(violation, seed)).take(HISTORIES));
+    }
+    histories
 }
 
 /// For a model that the simulator lacks: its golden histories, each time with one answer copied over another.
@@ -87,7 +92,7 @@ fn an_example_is_invalid_beside_all_writes_of_its_key() {
             assert_eq!(verdict, Verdict::Invalid, "{name}: {anomaly:#?}");
             examples += 1;
         }
-        assert!(examples >= SEEDS / 2, "{name}: {examples}");
+        assert!(examples >= HISTORIES, "{name}: {examples}");
     }
 }
 
