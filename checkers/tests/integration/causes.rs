@@ -106,7 +106,8 @@ fn headlines_name_the_falsified_operation() {
 #[ignore = "takes minutes"]
 fn headlines_miss_the_falsified_operation_in_at_most_five_seeds() {
     let only = std::env::var("ORDEAL_MODELS").ok();
-    let seeds = ordeal_testing::cases(100).max(20);
+    // Twelve seeds give each combination of clients and outcomes.
+    let seeds = ordeal_testing::cases(100).max(12);
     let mut most = 0;
     for (entry, violation) in planted()
         .filter(|(entry, _)| only.as_ref().is_none_or(|only| only.split(',').any(|name| name == entry.name)))
@@ -116,7 +117,7 @@ fn headlines_miss_the_falsified_operation_in_at_most_five_seeds() {
         missed.iter().take(5).for_each(|miss| println!("    {miss}"));
         most = most.max(missed.len());
     }
-    assert!(most <= 5);
+    assert!(most <= 5 && most * 4 <= seeds);
 }
 
 /// Operations such as `add 1; failed add 2; read 3`, one after another. Client n ends at n + 1 seconds.
