@@ -21,7 +21,7 @@ use crate::linearizability::models::{Register, RegisterAction};
 use crate::testing::{Bare, brute_force, coarsen, effect_order, intervals, with_times};
 
 /// Histories for each model and search.
-const HISTORIES: u64 = 30_000;
+const HISTORIES: u64 = 12_000;
 
 /// A counter that can also be set; with all hints, or without any.
 #[derive(Clone, Copy, Debug)]

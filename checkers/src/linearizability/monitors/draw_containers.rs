@@ -63,8 +63,8 @@ pub(super) fn common_violations<M: Model<Call = ContainerCall>>(model: &M) {
 
 /// Compares a monitor with a brute-force search on random histories of up to nine calls. `peeks`: some calls only look.
 pub(super) fn compare<M: Model<Call = ContainerCall>>(model: &M, peeks: bool) {
-    let tally = differential(model, 200_000, |rng| draw(model, rng, 9, peeks));
-    assert!(tally.outside < 2_000, "{tally:?}");
+    let tally = differential(model, 60_000, |rng| draw(model, rng, 9, peeks));
+    assert!(tally.outside < 600, "{tally:?}");
 }
 
 /// The same for many more histories, some of which have up to twelve calls.

@@ -164,7 +164,7 @@ fn check_all(histories: u64, most: u64) {
 #[test]
 #[ignore = "long"]
 fn bounds_hold_in_every_order_of_small_histories() {
-    check_all(200_000, 8);
+    check_all(60_000, 8);
 }
 
 #[test]

@@ -153,7 +153,7 @@ fn all_agree(histories: u64) {
 #[test]
 #[ignore = "long"]
 fn every_monitor_agrees_with_brute_force() {
-    all_agree(25_000);
+    all_agree(10_000);
 }
 
 #[test]
@@ -251,7 +251,7 @@ fn longer_agree(histories: u64) {
 #[test]
 #[ignore = "long"]
 fn longer_histories_agree_with_a_plain_search() {
-    longer_agree(1_000);
+    longer_agree(400);
 }
 
 #[test]

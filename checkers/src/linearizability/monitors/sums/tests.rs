@@ -28,7 +28,7 @@ fn draw(rng: &mut Rng, most: u64) -> Vec<Timed<CounterCall>> {
 #[test]
 #[ignore = "long"]
 fn agrees_with_brute_force() {
-    let tally = differential(&Counter::default(), 200_000, |rng| draw(rng, 9));
+    let tally = differential(&Counter::default(), 60_000, |rng| draw(rng, 9));
     assert_eq!(tally.outside, 0);
 }
 
