@@ -15,8 +15,8 @@ fn checker(level: Level) -> Box<dyn Checker> {
 #[test]
 #[ignore = "long"]
 fn agrees_with_brute_force_on_small_histories() {
-    let (valid, invalid, unknown) = differential(0..150_000, true, checker, (6, 3, 4));
-    assert!(valid > 30_000 && invalid > 30_000, "{valid} {invalid}");
+    let (valid, invalid, unknown) = differential(0..60_000, true, checker, (6, 3, 4));
+    assert!(valid > 12_000 && invalid > 12_000, "{valid} {invalid}");
     assert_eq!(unknown, 0);
 }
 

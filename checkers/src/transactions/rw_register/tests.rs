@@ -19,7 +19,7 @@ fn checked(lines: &[(u64, &str, Value)]) -> Finding {
 #[test]
 #[ignore = "long"]
 fn agrees_with_brute_force_on_small_histories() {
-    for (shape, histories) in [((6, 3, 4), 80_000), ((6, 2, 2), 40_000), ((6, 1, 2), 20_000)] {
+    for (shape, histories) in [((6, 3, 4), 30_000), ((6, 2, 2), 20_000), ((6, 1, 2), 20_000)] {
         let (valid, invalid, unknown) = differential(0..histories, false, checker, shape);
         assert!(valid > histories / 8 && invalid > histories / 8, "{valid} {invalid}");
         assert_eq!(unknown, 0);

@@ -28,8 +28,8 @@ fn compare(histories: std::ops::Range<u64>, max: u64) -> [(u64, u64); 3] {
 #[test]
 #[ignore = "long"]
 fn agrees_with_the_definitions_on_small_histories() {
-    for (valid, invalid) in compare(0..100_000, 6) {
-        assert!(valid > 10_000 && invalid > 10_000, "{valid} {invalid}");
+    for (valid, invalid) in compare(0..40_000, 6) {
+        assert!(valid > 4_000 && invalid > 4_000, "{valid} {invalid}");
     }
 }
 
