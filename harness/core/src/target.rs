@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::{
     ActionPart, BoxFuture, Client, ClusterSpec, Container, Home, Launch, NodeSpec, Role, Topology, Workload,
@@ -118,15 +119,21 @@ pub trait Target: Send + Sync {
         &'a self,
         _role: &'a Role,
         _cluster: &'a ClusterSpec,
+        _limit: Duration,
     ) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(std::future::ready(Ok(())))
     }
 
-    /// Called once, when all nodes are ready for the first time, before any client connects.
+    /// Called once, when all nodes are ready for the first time, before any client connects. Each program of the setup
+    /// may take as long as the limit.
     ///
     /// # Errors
     /// Why the setup failed.
-    fn set_up<'a>(&'a self, _cluster: &'a ClusterSpec) -> BoxFuture<'a, Result<(), String>> {
+    fn set_up<'a>(
+        &'a self,
+        _cluster: &'a ClusterSpec,
+        _limit: Duration,
+    ) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(std::future::ready(Ok(())))
     }
 

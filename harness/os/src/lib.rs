@@ -20,6 +20,3 @@ pub mod tcp;
 pub mod text;
 pub mod threads;
 pub mod variables;
-
-/// The timeout of a program that sets a system up. Its target enforces it, and the progress of a run names it.
-pub const SETUP_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(120);

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use ordeal_core::{
     Actions, BoxFuture, Client, ClusterSpec, Container, Home, Launch, Membership, Mount, NodeSpec, Plan,
@@ -372,20 +373,23 @@ impl Target for ManifestTarget {
         &'a self,
         role: &'a Role,
         cluster: &'a ClusterSpec,
+        limit: Duration,
     ) -> BoxFuture<'a, Result<(), String>> {
         let first = role.nodes.first().copied().unwrap_or_default();
         Box::pin(async move {
-            self.set_up_nodes(role.nodes.iter().copied(), cluster).await?;
-            self.run_setup("setup", self.layout.of(first).setup.as_deref(), &role.name, first, cluster).await
+            self.set_up_nodes(role.nodes.iter().copied(), cluster, limit).await?;
+            self.run_setup("setup", self.layout.of(first).setup.as_deref(), &role.name, first, cluster, limit)
+                .await
         })
     }
 
-    fn set_up<'a>(&'a self, cluster: &'a ClusterSpec) -> BoxFuture<'a, Result<(), String>> {
+    fn set_up<'a>(&'a self, cluster: &'a ClusterSpec, limit: Duration) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
             if self.layout.topology.roles().is_empty() {
-                self.set_up_nodes(0..cluster.founders, cluster).await?;
+                self.set_up_nodes(0..cluster.founders, cluster, limit).await?;
             }
-            self.run_setup("setup", self.manifest.setup.as_deref(), &self.manifest.name, 0, cluster).await
+            self.run_setup("setup", self.manifest.setup.as_deref(), &self.manifest.name, 0, cluster, limit)
+                .await
         })
     }
 

@@ -105,6 +105,16 @@ fn a_signal_ends_a_slow_setup() {
 }
 
 #[test]
+#[ignore = "long"]
+fn a_setup_gets_as_long_as_a_start() {
+    need_sandbox();
+    let dir =
+        Folder::with(&[("target.toml", &format!("{IDLE}workload = 'command'\nsetup = ['sleep', '4']"))]);
+    dir.call("run --target . --load true --faults none --ready-timeout 150s --out run")
+        .logs("150 s for each setup program");
+}
+
+#[test]
 fn manifests_and_plans_are_read_however_they_were_saved() {
     let manifest = format!("{IDLE}workload = 'command'\n");
     let dir = Folder::with(&[("target.toml", &manifest)]);

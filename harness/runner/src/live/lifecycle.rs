@@ -1,6 +1,7 @@
 //! Builds the cluster, starts its nodes, and stops them.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use ordeal_core::{Cluster, ClusterSpec, Fabric, LinkRule, Regions, Rng, Role, SetupStage, TimeLimit};
 use tokio::task::JoinSet;
@@ -10,6 +11,9 @@ use crate::drive::Driver;
 use crate::load::{Clients, Source};
 use crate::sandbox::{Network, Wiring};
 use crate::{RunConfig, RunError};
+
+/// How long each setup program may take, unless the time for nodes to become ready is longer.
+const SETUP_TIMEOUT_MIN: Duration = Duration::from_secs(120);
 
 /// What a start does when nodes are ready for their setup.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -148,13 +152,11 @@ async fn start_services(
 
 /// Sets up a role, or else the system.
 async fn set_up(config: &RunConfig, role: Option<&Role>, spec: &ClusterSpec) -> Result<(), RunError> {
-    let _wait = config.progress.waits.begin(
-        "each setup program, unless the manifest's `ready-timeout` is longer",
-        ordeal_os::SETUP_TIMEOUT,
-    );
+    let limit = SETUP_TIMEOUT_MIN.max(config.plan.ready_timeout());
+    let _wait = config.progress.waits.begin("each setup program", limit);
     let done = match role {
-        Some(role) => config.target.set_up_role(role, spec).await,
-        None => config.target.set_up(spec).await,
+        Some(role) => config.target.set_up_role(role, spec, limit).await,
+        None => config.target.set_up(spec, limit).await,
     };
     done.map_err(RunError::Start)
 }

@@ -7,7 +7,7 @@ use ordeal_core::speed::in_real_time;
 use ordeal_core::{ClusterSpec, Launch, NodeSpec, TargetError, names};
 use ordeal_images::Image;
 use ordeal_os::snapshot::SetupWrites;
-use ordeal_os::{SETUP_TIMEOUT, assertions, threads};
+use ordeal_os::{assertions, threads};
 
 use super::ManifestTarget;
 use crate::manifest::client::{PROTOCOL, Program};
@@ -71,10 +71,11 @@ impl ManifestTarget {
         &self,
         nodes: impl Iterator<Item = usize>,
         cluster: &ClusterSpec,
+        limit: Duration,
     ) -> Result<(), String> {
         for node in nodes.filter(|&node| node < cluster.founders) {
             let setup = self.layout.of(node).node_setup.as_deref();
-            self.run_setup("node-setup", setup, &names::node(node), node, cluster).await?;
+            self.run_setup("node-setup", setup, &names::node(node), node, cluster, limit).await?;
         }
         Ok(())
     }
@@ -87,17 +88,14 @@ impl ManifestTarget {
         owner: &str,
         node: usize,
         cluster: &ClusterSpec,
+        limit: Duration,
     ) -> Result<(), String> {
         let (Some(setup), Some(node)) = (setup, cluster.nodes.get(node)) else { return Ok(()) };
         let program = self.harness_command(setup, node, cluster).map_err(|e| e.to_string())?;
         let folders = Vec::from_iter(cluster.nodes.iter().map(|node| node.data_dir.clone()));
         let begin = move || Vec::from_iter(folders.iter().filter_map(|folder| SetupWrites::begin(folder)));
         let written = threads::blocking(begin).await.map_err(|e| e.to_string())?;
-        let ready_timeout = Duration::from_millis(self.manifest.defaults().ready_timeout_ms.unwrap_or(0));
-        program
-            .run(in_real_time(SETUP_TIMEOUT.max(ready_timeout)))
-            .await
-            .map_err(|why| format!("`{key}` of {owner}: {why}"))?;
+        program.run(in_real_time(limit)).await.map_err(|why| format!("`{key}` of {owner}: {why}"))?;
         threads::blocking(move || written.into_iter().for_each(SetupWrites::sync))
             .await
             .map_err(|e| e.to_string())
