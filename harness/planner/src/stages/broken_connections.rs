@@ -26,7 +26,13 @@ const BREAK_MS: u64 = 750;
 
 fn plan(facts: &Facts<'_>) -> Result<Steps, LeftOut> {
     if facts.lasting_nodes().len() < 2 && !facts.topology.client_routes() {
-        return Err(LeftOut::Unsuited);
+        // A client that is no part of the system need not cope with half a message.
+        let remedy = "to test the library of the client, set `client-routes = true`";
+        return Err(if facts.has_client_programs {
+            LeftOut::Setting(remedy.to_owned())
+        } else {
+            LeftOut::Unsuited
+        });
     }
     let mut script = Script::new(facts, "broken connections");
     let mut servers = facts.topology.serving(facts.initial_members());

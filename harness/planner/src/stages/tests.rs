@@ -442,6 +442,16 @@ fn a_double_failover_kills_only_the_successor_if_that_is_known() {
 }
 
 #[test]
+fn a_single_node_loses_the_connections_of_its_clients_only_if_they_route() {
+    let alone =
+        |more| plan(&("register", format!("nodes = 1\nclient = ['true']\n{more}\n{NODE}")), "", |_| {});
+    assert!(remedy(&alone(""), "broken-connections").unwrap().contains("client-routes"));
+    if ordeal_nemesis::machine().no_switch.is_none() {
+        assert_eq!(kinds(&alone("client-routes = true"), "broken-connections"), ["end-connections"; 3]);
+    }
+}
+
+#[test]
 fn network_stages_hit_the_links_of_clients_that_route() {
     let plan = plan(
         &("register", format!("nodes = 3\nclient = ['true']\nclient-routes = true\n{NODE}")),
