@@ -110,7 +110,9 @@ impl<'d> Objects<'d> {
         let Some(schema) = operation.schema() else { return Ok(Template::new()) };
         let name = collection(&operation.shape).last().unwrap_or(&"");
         let is_allowed = self.catalog.allowed.iter().any(|it| it == name);
-        body(schema, if is_allowed { "" } else { name }, recipe, &mut |field, is_integer| {
+        // The fields of an object have names of their own. Any other body may be an address.
+        let has_fields = schema.kind() == "object" && !schema.is_free_map();
+        body(schema, if is_allowed && has_fields { "" } else { name }, recipe, &mut |field, is_integer| {
             // A number such as `concurrency_limit` is no id if such objects have UUIDs.
             let is_no_id =
                 self.catalog.nouns.get(&noun(field)).is_none_or(|has_uuids| is_integer && *has_uuids);
@@ -188,9 +190,9 @@ impl<'d> Objects<'d> {
         let kinds = creator.schema().map_or(0, |it| required_choices(it).min(KINDS_MAX));
         let mut failure = None;
         for values in places {
-            let blank = Step::new(&name, Kind::Setup, creator, &values, Template::new());
+            let with_body = |body| Step::new(&name, Kind::Setup, creator, &values, body);
             for choice in [None].into_iter().chain((0..kinds).map(Some)) {
-                match self.accepted_body(shape, creator, parent, &blank, choice) {
+                match self.accepted_body(shape, creator, parent, &with_body, choice) {
                     Ok(setups) => return Ok(setups),
                     Err(outcome) => _ = failure.get_or_insert(outcome),
                 }
@@ -205,14 +207,13 @@ impl<'d> Objects<'d> {
         shape: &Shape<'d>,
         creator: &Operation<'d>,
         parent: &Object,
-        blank: &Step,
+        with_body: &dyn Fn(Template) -> Step,
         choice: Option<usize>,
     ) -> Result<Vec<Step>, Outcome> {
         let setups_of = |objects: &mut Self, recipe: &Recipe<'d>| {
             let mut setups = parent.setups.clone();
             let body = objects.body(creator, shape, recipe, &mut setups)?;
-            let step = Step::new(&blank.name, Kind::Setup, creator, &[], body);
-            setups.push(Step { url: blank.url.clone(), ..step });
+            setups.push(with_body(body));
             Ok::<_, Skip>(setups)
         };
         let fields = creator.schema().map(optional).unwrap_or_default();

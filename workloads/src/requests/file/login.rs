@@ -34,10 +34,20 @@ impl Login {
 
     /// Also returns the other files.
     pub(super) fn take_from(all: Vec<Text>) -> Result<(Self, Vec<Text>), FileError> {
-        let (texts, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|text| as_login(text).is_some());
-        let sources = || texts.iter().filter_map(as_login);
-        let parents = sources().flat_map(|it| it.parents).collect();
-        let allowed = sources().flat_map(|it| it.allowed).collect();
+        let mut texts = Vec::new();
+        let mut others = Vec::new();
+        let mut parents = BTreeMap::new();
+        let mut allowed = Vec::new();
+        for text in all {
+            match as_login(&text) {
+                Some(source) => {
+                    parents.extend(source.parents);
+                    allowed.extend(source.allowed);
+                    texts.push(text);
+                }
+                None => others.push(text),
+            }
+        }
         // The last login gets the blame for a mistake in those so far.
         let with_blanks = |texts: &[Text]| {
             let path = texts.last().map(|it| it.path.clone()).unwrap_or_default();

@@ -244,6 +244,26 @@ fn an_object_may_be_allowed_and_need_the_root_of_a_tree_a_later_kind_and_a_domai
 }
 
 #[test]
+fn an_allowed_step_gets_no_body_that_may_be_an_address() {
+    let (url, shop) = start();
+    let text =
+        json!({ "requestBody": { "content": { "application/json": { "schema": { "type": "string" } } } } });
+    let item = json!({ "properties": { "name": {} }, "required": ["name"] });
+    let post = json!({ "requestBody": { "content": { "application/json": { "schema": item } } } });
+    let paths = json!({
+        "/v1/items": { "post": post },
+        "/v1/items/{ref}": { "get": {}, "delete": {} },
+        "/v1/items/{ref}/server": { "put": text },
+    });
+    let document = json!({ "openapi": "3.1.0", "paths": paths }).to_string();
+    let folder =
+        Folder::with(&[("login.http", &format!("# @allow server\n{LOGIN}")), ("api.json", &document)]);
+    folder.call(&format!("target check --requests api.json --requests login.http --url {url}")).exits(0);
+    let writes = shop.lock().unwrap().writes.join("\n");
+    assert!(writes.contains("DELETE /v1/items/") && !writes.contains("/server"), "{writes}");
+}
+
+#[test]
 fn a_dry_run_and_the_errors_send_no_write() {
     let (url, shop) = start();
     let swagger = r#"{"swagger": "2.0", "basePath": "/v2", "paths": {"/a/{b}": {"put": {}, "delete": 7}}}"#;
