@@ -3,7 +3,7 @@
 //! A promise such as "at least once" exists for crashes and lost acknowledgements. It does not cover a system that
 //! repeats deliveries when nothing went wrong. In doubt, a repeat counts as explained.
 
-use std::collections::HashSet;
+use std::collections::BTreeMap;
 
 use ordeal_core::rules::Ground;
 use ordeal_core::{Effect, Event, EventKind, HarnessEvent, Obligation, Operation, RunEvent, Timeline};
@@ -33,8 +33,8 @@ pub struct Disturbances {
     troubles: Vec<(u64, u64)>,
     /// The index and the end of each client's last operation.
     last: FastMap<u64, (u64, u64)>,
-    /// The operations after which their client's next one failed, perhaps with its connection.
-    before_failure: HashSet<u64>,
+    /// By client and index, the ends of the operations after which the next one failed, perhaps with its connection.
+    before_failure: BTreeMap<(u64, u64), u64>,
 }
 
 /// A delivery after the one that should have been the last. Times are in nanoseconds.
@@ -85,13 +85,19 @@ impl Disturbances {
             self.troubles.push((from_ns, to_ns));
         }
         if op.kind() == EventKind::Fail {
-            self.before_failure.extend(previous.map(|(index, _)| index));
+            self.before_failure.extend(previous.map(|(index, ended_ns)| ((op.process(), index), ended_ns)));
         }
     }
 
-    /// Tells whether a repeat has a possible cause. All have one in a history that does not list its obligations: it is
-    /// not known to record every fault, and its run did not promise a cause.
+    /// Tells whether a repeat has a possible cause.
     pub fn explains(&self) -> impl Fn(&Repeat) -> bool + '_ {
+        let are_between = self.between();
+        move |repeat| are_between(repeat.sent_ns, repeat.again_ns) || self.is_due_to_client(repeat)
+    }
+
+    /// Tells whether anything went wrong between two times. That is assumed in a history that does not list its
+    /// obligations: it is not known to record every fault, and its run did not promise a cause.
+    pub fn between(&self) -> impl Fn(u64, u64) -> bool {
         let timeline = Timeline::of(&self.marks);
         let records_faults = Obligation::Faults.is_recorded(&self.marks);
         let mut periods = Self::periods_of(&self.marks, &timeline);
@@ -101,11 +107,20 @@ impl Disturbances {
         for at in 1..periods.len() {
             periods[at].1 = periods[at].1.max(periods[at - 1].1);
         }
-        move |repeat| {
-            let begun = periods.partition_point(|(from_ns, _)| *from_ns <= repeat.again_ns);
-            let is_disturbed = periods[..begun].last().is_some_and(|(_, to_ns)| *to_ns >= repeat.sent_ns);
-            !records_faults || is_disturbed || self.is_due_to_client(repeat)
+        move |since_ns, until_ns| {
+            let begun = periods.partition_point(|(from_ns, _)| *from_ns <= until_ns);
+            !records_faults || periods[..begun].last().is_some_and(|(_, to_ns)| *to_ns >= since_ns)
         }
+    }
+
+    /// Whether a client may have ended or lost its connection, after the operation with this index and by this time.
+    pub fn may_have_left(&self, process: u64, index: u64, by_ns: u64) -> bool {
+        let next = self.before_failure.range((process, index)..=(process, u64::MAX)).next();
+        next.is_some_and(|(_, ended_ns)| *ended_ns <= by_ns) || self.has_ended(process, by_ns)
+    }
+
+    fn has_ended(&self, process: u64, by_ns: u64) -> bool {
+        self.last.get(&process).is_none_or(|(_, ended_ns)| *ended_ns <= by_ns)
     }
 
     /// Whether the client was too slow, or may have lost its acknowledgement.
@@ -114,8 +129,8 @@ impl Disturbances {
         let timeout_ns = (repeat.redelivery_ns.unwrap_or(0) / 2).clamp(TIMEOUT_NS.0, TIMEOUT_NS.1);
         let soon_ns = repeat.again_ns.min(repeat.finished_ns.saturating_add(UNSENT_NS));
         repeat.finished_ns.saturating_sub(repeat.taken_ns) >= timeout_ns
-            || self.before_failure.contains(&repeat.finish)
-            || self.last.get(&repeat.process).is_none_or(|(_, ended_ns)| *ended_ns <= soon_ns)
+            || self.before_failure.contains_key(&(repeat.process, repeat.finish))
+            || self.has_ended(repeat.process, soon_ns)
     }
 
     /// The periods in which the system may suffer from what these events of the harness report.

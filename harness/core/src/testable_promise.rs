@@ -16,6 +16,7 @@ pub enum TestablePromise {
     Failover,
     MaxOutage,
     Recovery,
+    RedeliveryMs,
     Renews,
     ReportsLoss,
     ServeMs,

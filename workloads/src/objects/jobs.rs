@@ -68,6 +68,10 @@ fn queues(plan: &Plan) -> u64 {
     plan.keys.clamp(1, QUEUES_MAX)
 }
 
+fn held_ms(plan: &Plan) -> Option<u64> {
+    promised(plan, &REDELIVERY).parse().ok()
+}
+
 /// The workload.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Jobs;
@@ -80,11 +84,11 @@ impl Workload for Jobs {
     }
 
     fn final_generator(&self, plan: &Plan) -> Box<dyn Generator> {
-        Unfinished::new(queues(plan)).next_round()
+        Unfinished::new(queues(plan), held_ms(plan)).next_round()
     }
 
     fn end_state(&self, plan: &Plan) -> Option<Box<dyn EndState>> {
-        Some(Box::new(Unfinished::new(queues(plan))))
+        Some(Box::new(Unfinished::new(queues(plan), held_ms(plan))))
     }
 
     fn final_write(&self, plan: &Plan, attempt: u64) -> Option<Op> {
@@ -93,7 +97,10 @@ impl Workload for Jobs {
 
     fn checkers(&self, plan: &Plan) -> Vec<Box<dyn Checker>> {
         let repeats = Repeats::of(plan, promised(plan, &ACKS) == "advisory");
-        let held_ms = promised(plan, &REDELIVERY).parse().ok();
-        vec![Box::new(completion_checker(repeats, held_ms)), Box::new(Consumers("take")), Box::new(Stats)]
+        vec![
+            Box::new(completion_checker(repeats, held_ms(plan))),
+            Box::new(Consumers("take")),
+            Box::new(Stats),
+        ]
     }
 }

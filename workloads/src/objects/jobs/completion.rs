@@ -126,7 +126,7 @@ fn check(history: &History, operations: &[Operation<'_>], repeats: Repeats, held
             job.check_end(number, end, &mut report);
         }
     }
-    let held = held_ms.map(|ms| check_holds(jobs(), ms, &explains, &mut report));
+    let held = held_ms.map(|ms| check_holds(jobs(), ms, &disturbances, &mut report));
     let taken = jobs().filter(|job| !job.takes.is_empty()).count();
     let again = jobs().filter(|job| job.takes.len() > 1).count();
     let checked = format!("{} taken, {again} more than once", count(taken, "job"));
@@ -154,23 +154,18 @@ fn check(history: &History, operations: &[Operation<'_>], repeats: Repeats, held
 fn check_holds<'a>(
     jobs: impl Iterator<Item = &'a Job<'a>>,
     held_ms: u64,
-    explains: &dyn Fn(&Repeat) -> bool,
+    disturbances: &Disturbances,
     report: &mut Report,
 ) -> (usize, Excuse) {
+    let is_disturbed = disturbances.between();
     let mut chances = 0;
     let mut explained =
         Excuse::new(Ground::Allowed("A fault, a timeout or a restart can end a client's hold on a job"));
     for job in jobs.filter(|job| job.is_stored()) {
         let has_cause = |first: OpRef<'_>, again: OpRef<'_>| {
-            explains(&Repeat {
-                sent_ns: job.put.map_or(0, |put| put.invoke.time),
-                process: first.process(),
-                finish: first.index(),
-                taken_ns: ended_ns(first),
-                finished_ns: ended_ns(first),
-                again_ns: ended_ns(again).max(ended_ns(first)),
-                redelivery_ns: None,
-            })
+            let again_ns = ended_ns(again).max(ended_ns(first));
+            is_disturbed(job.put.map_or(0, |put| put.invoke.time), again_ns)
+                || disturbances.may_have_left(first.process(), first.index(), again_ns)
         };
         chances += usize::from(job.takes.first().is_some_and(|first| !has_cause(first, first)));
         for pair in job.takes.windows(2) {

@@ -1,6 +1,7 @@
 //! The final reads: every node takes and acknowledges jobs, until none is left unfinished.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
+use std::time::Duration;
 
 use ordeal_core::{Ask, Consumer, EndState, Event, EventKind, Generator, Key, Next, Op};
 use serde_json::Value;
@@ -11,6 +12,9 @@ use crate::objects::consumers::Deliveries;
 const EMPTY_TAKES: u64 = 3;
 /// The most operations of a node in a round, besides those for known jobs and queues, in case a queue never becomes empty.
 const SPARE_OPERATIONS: u64 = 1_000;
+
+/// How long a job may take to come back, once its queue no longer hides it.
+const REDELIVERY_SLACK: Duration = Duration::from_secs(30);
 
 /// Whether this completion of an `ack` may have finished its job.
 pub(super) fn may_finish(completion: &Event) -> bool {
@@ -25,16 +29,19 @@ pub(super) struct Unfinished {
     known: HashSet<i64>,
     finished: HashSet<i64>,
     deliveries: Deliveries,
+    /// For how long a job that was taken is promised to stay hidden.
+    held_ms: Option<u64>,
 }
 
 impl Unfinished {
-    pub(super) fn new(queues: u64) -> Self {
+    pub(super) fn new(queues: u64, held_ms: Option<u64>) -> Self {
         let queues = (0..queues as i64).map(Key::Int).collect();
         Unfinished {
             queues,
             known: HashSet::new(),
             finished: HashSet::new(),
             deliveries: Deliveries::default(),
+            held_ms,
         }
     }
 }
@@ -51,6 +58,10 @@ impl EndState for Unfinished {
             ("ack", _) if may_finish(completion) => self.finished.extend(op.value.as_i64()),
             _ => {}
         }
+    }
+
+    fn patience(&self) -> Option<Duration> {
+        Some(Duration::from_millis(self.held_ms?) + REDELIVERY_SLACK)
     }
 
     fn next_round(&mut self) -> Box<dyn Generator> {

@@ -135,3 +135,23 @@ fn a_held_job_goes_to_no_other_client_without_a_cause() {
     assert_eq!(check(515, Vec::new()), VALID);
     assert_eq!(check(300, by_hand::fault("kill", &json!({"nodes": ["n1"]}), 100, 200)), VALID);
 }
+
+#[test]
+fn a_client_that_has_ended_holds_no_job() {
+    let check = |last_ms: u64| {
+        let line = |ms, f, input, output, client| Line::new(ms, f, input, output).on("a").by(client);
+        let lines = [
+            line(10, "put", json!(1), json!(1), 0),
+            line(20, "take", Value::Null, json!(1), 0),
+            line(last_ms, "take", Value::Null, Value::Null, 0),
+            line(8_000, "take", Value::Null, json!(1), 1),
+            line(8_010, "ack", json!(1), json!(true), 1),
+            line(FINAL_MS + 1, "take", Value::Null, Value::Null, 1),
+        ];
+        let obligations = vec![event(0, "info", "obligations", &json!(["faults"]))];
+        let history = by_hand::history(&lines, [obligations, settled()].concat());
+        verdict_of(&completion_checker(Repeats::Never, Some(30_000)), &history)
+    };
+    assert_eq!(check(7_000), VALID);
+    assert_eq!(check(8_100), found("held-job-delivered"));
+}
