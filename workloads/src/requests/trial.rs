@@ -1,7 +1,7 @@
 //! What has happened on each key, as the history records it. One operation is one request.
 
 use std::collections::hash_map::Entry;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use ordeal_core::{ErrorKind, Event, EventKind, Interruption, RaceRequests, Schedule, Share};
@@ -360,6 +360,7 @@ pub(super) struct Trials {
     last_position: usize,
     /// How long each request has recently taken outside races.
     latencies_ns: BTreeMap<usize, u64>,
+    deferring: BTreeSet<usize>,
     /// The reads and setups that have had no answer since some time.
     silences: BTreeMap<usize, Silence>,
     /// How many requests of the load there were, and how many of them found no server.
@@ -380,6 +381,11 @@ pub(super) struct Silence {
 impl Trials {
     pub(super) fn latency_ns(&self, request: usize) -> u64 {
         self.latencies_ns.get(&request).copied().unwrap_or(0)
+    }
+
+    /// Whether this request has ever got the status 202.
+    pub(super) fn defers(&self, request: usize) -> bool {
+        self.deferring.contains(&request)
     }
 
     pub(super) fn of_purpose(&self, purpose: Purpose) -> impl Iterator<Item = &Trial> {
@@ -452,6 +458,9 @@ impl Trials {
             self.unsent.hits += u32::from(end.error_kind() == ErrorKind::NotSent);
         }
         let status = answer.status;
+        if status == Some(202) && file.requests[request].kind != Kind::Read {
+            self.deferring.insert(request);
+        }
         match &end.error {
             // Writes can hang because they race, but the service is gone if they cannot even be sent.
             Some(error)

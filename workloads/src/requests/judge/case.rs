@@ -293,10 +293,13 @@ impl<'t> Case<'t> {
         samples.map(|sample| self.fit_of_answers(spec, sample)).max().unwrap_or(Fit::WrongState)
     }
 
-    /// Whether two different requests were in progress at once, and a write was accepted.
+    /// Whether two different requests were in progress at once, and a write was accepted. One with the status 202 lasts
+    /// as long as its job.
     pub(super) fn has_raced(&self, spec: &Specification<'_>) -> bool {
         let [first, second, ..] = &self.trial.writes[..] else { return false };
-        second.began_ns < first.ended_ns && (spec.is_acknowledged(first) || spec.is_acknowledged(second))
+        let overlaps = second.began_ns < first.ended_ns
+            || (first.status() == Some(202) && self.trial.scenario().racing() == 2);
+        overlaps && (spec.is_acknowledged(first) || spec.is_acknowledged(second))
     }
 
     /// The last attempt at a write whose outcome was unknown before, unless some attempt has succeeded.

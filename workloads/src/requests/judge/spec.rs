@@ -307,7 +307,7 @@ impl<'t> Specification<'t> {
         }
     }
 
-    pub(super) fn earlier_writes(&self, sequence: &Sequence) -> Vec<RequestStep> {
+    pub(in crate::requests) fn earlier_writes(&self, sequence: &Sequence) -> Vec<RequestStep> {
         sequence
             .lead
             .iter()

@@ -305,7 +305,7 @@ fn an_error_with_the_status_200_during_a_fault_is_no_violation() {
 
 #[test]
 fn a_value_that_flickers_is_no_late_effect() {
-    let wait_ms = |took: [u32; 6]| {
+    let wait_ms = |took: [&str; 6]| {
         let mut counter = Counter::new(1);
         for (at, took) in took.into_iter().enumerate() {
             let role = if at == 0 { Role::Early } else { Role::Late };
@@ -315,6 +315,7 @@ fn a_value_that_flickers_is_no_late_effect() {
         }
         super::rest::wait_ms(&counter.trials)
     };
-    assert_eq!(wait_ms([0, 0, 0, 6, 0, 0]), 400);
-    assert_eq!(wait_ms([0, 0, 0, 6, 6, 6]), 800);
+    assert_eq!(wait_ms(["0ms", "0ms", "0ms", "6ms", "0ms", "0ms"]), 200);
+    assert_eq!(wait_ms(["0ms", "0ms", "0ms", "6ms", "6ms", "6ms"]), 600);
+    assert_eq!(wait_ms(["up", "up", "up", "down", "up", "up"]), 800);
 }

@@ -68,7 +68,9 @@ impl Member {
     fn next_batch(&mut self) -> Result<Option<Batch>, String> {
         let Some(mut source) = self.source.take() else { return Ok(None) };
         let trials = lock(&self.trials);
-        self.deferral = Duration::from_millis(rest::wait_ms(&trials));
+        if self.deferral.is_zero() || trials.all.last().is_some_and(|it| it.purpose == Purpose::Proof) {
+            self.deferral = Duration::from_millis(rest::wait_ms(&trials));
+        }
         match source.next(&trials) {
             Ok(Some(batch)) => {
                 self.source = Some(source);
@@ -80,6 +82,14 @@ impl Member {
                 Ok(None)
             }
             ended => ended,
+        }
+    }
+
+    /// How long a key waits after a write, which may have got the status 202.
+    fn wait(&self, is_deferred: bool) -> Duration {
+        match self.session.file.settle_ms {
+            0 if is_deferred => self.deferral,
+            ms => Duration::from_millis(ms),
         }
     }
 
@@ -104,6 +114,8 @@ pub(in crate::requests) struct Jobs {
     races: VecDeque<(usize, Races)>,
     /// The request that each client has in progress.
     open: HashMap<u64, Invocation>,
+    /// When the waits after the status 202 end, in the current batch of replays.
+    backlog: Vec<Instant>,
     /// The turn of the write that was given out last, if it is not an ordinary one.
     turn: Option<Turn>,
     places: usize,
@@ -126,6 +138,7 @@ impl Jobs {
             overlap: Overlap::Any,
             races: VecDeque::new(),
             open: HashMap::new(),
+            backlog: Vec::new(),
             turn: None,
             places: plan.all_nodes().max(1),
             used_places: plan.all_nodes().min(plan.concurrency).max(1),
@@ -250,9 +263,10 @@ impl Jobs {
 
     /// Returns a write of the race, because only that is given to [`Generator::arrange`].
     fn prepare_race(&mut self, job: usize, mut steps: [RequestStep; 2], aim: Aim) -> Option<Op> {
-        let Member { session, trials, .. } = &self.members[self.jobs[job].0];
-        let settle = Duration::from_millis(session.file.settle_ms);
-        let offset = timing::arrange(&mut steps, aim, settle, &lock(trials), &mut self.rng);
+        let member = &self.members[self.jobs[job].0];
+        let Member { session, trials, .. } = member;
+        let is_deferred = steps.iter().any(|it| lock(trials).defers(it.request));
+        let offset = timing::arrange(&mut steps, aim, member.wait(is_deferred), &lock(trials), &mut self.rng);
         let [first, second] = steps.map(|step| self.op(job, Role::Write, step));
         let (first, second) = first.zip(second)?;
         let is_read = session.file.requests[steps[0].request].kind == Kind::Read;
@@ -303,9 +317,9 @@ impl Generator for Jobs {
         self.give_up_if_late();
         while self.goes_on() {
             let now = Instant::now();
-            if (self.overlap == Overlap::None && !self.open.is_empty())
-                || !lock(&self.shared.pace).is_due(now)
-            {
+            self.backlog.retain(|end| *end > now);
+            let is_busy = !self.open.is_empty() || self.backlog.len() >= rest::BACKLOG;
+            if (self.overlap == Overlap::None && is_busy) || !lock(&self.shared.pace).is_due(now) {
                 return Next::Pending;
             }
             if let Some(at) = self.jobs.iter_mut().position(|(_, job)| job.place_if_ready(now) == Some(place))
@@ -351,7 +365,7 @@ impl Generator for Jobs {
         let Some(member) = self.members.iter().find(|it| it.session.file.find(&end.f).is_some()) else {
             return;
         };
-        let Member { session, trials, deferral, .. } = member;
+        let Member { session, trials, .. } = member;
         let began = end.key.as_ref().and_then(|key| lock(&session.times).remove(&(key.to_string(), input.n)));
         let time = began.map(|(began, time)| time.unwrap_or_else(|| began.elapsed())).unwrap_or_default();
         let file = &session.file;
@@ -364,9 +378,11 @@ impl Generator for Jobs {
         let job = &mut self.jobs[at].1;
         job.open -= 1;
         if file.named(&end.f).is_some_and(|request| request.kind != Kind::Read) {
-            let is_deferred = status == Some(202) && file.settle_ms == 0;
-            let wait = if is_deferred { *deferral } else { Duration::from_millis(file.settle_ms) };
-            job.ready = job.ready.max(Instant::now() + wait);
+            let is_deferred = status == Some(202);
+            job.ready = job.ready.max(Instant::now() + member.wait(is_deferred));
+            if is_deferred && file.settle_ms == 0 && self.overlap == Overlap::None {
+                self.backlog.push(job.ready);
+            }
         }
         // A write without an answer may still arrive, so its key rests until the healing.
         let may_arrive = end.kind == EventKind::Info && job.purpose != Purpose::Replay;

@@ -283,7 +283,10 @@ impl Judging {
     fn wait_for_rest(&mut self, trials: &Trials) -> Option<Batch> {
         let (keys, rounds) = std::mem::take(&mut self.restless);
         let all = Vec::from_iter(trials.all.iter().filter(|it| keys.contains(&it.key)));
-        let pause = Duration::from_millis(*REST_PAUSES_MS.get(rounds).filter(|_| rest::is_moving(&all))?);
+        if !rest::is_moving(trials, &all) {
+            return None;
+        }
+        let pause = Duration::from_millis(*REST_PAUSES_MS.get(rounds)?);
         self.restless = (keys, rounds + 1);
         Some(Batch::AtOnce(all.into_iter().map(|trial| self.read_everywhere(trial, pause)).collect()))
     }

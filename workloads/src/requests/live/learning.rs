@@ -23,8 +23,9 @@ pub(super) struct Learning {
     replays: Replays,
     proof_attempts: usize,
     setup_attempts: usize,
-    /// The requests that have got the status 202, and whose lag is known.
-    measured: BTreeSet<usize>,
+    /// The requests that have got the status 202, and whose lag is known. Each has whether that was on a fresh key, where
+    /// its job may have nothing to do.
+    measured: BTreeSet<(usize, bool)>,
     terms: Terms,
     rng: Rng,
 }
@@ -37,16 +38,18 @@ impl Learning {
     /// Once further requests have got the status 202, sends their replays again and reads until the state rests. The tour
     /// then begins anew, and waits that long.
     fn measure_lag(&mut self, spec: &Specification<'_>) -> Option<Batch> {
-        let known = self.measured.clone();
-        let mut is_new = |sequence: &&Sequence| {
-            let sample = spec.samples(sequence).iter().take(1);
-            let new = BTreeSet::from_iter(
-                sample.flat_map(|it| it.trial.deferred_requests()).filter(|it| !known.contains(it)),
-            );
-            self.measured.extend(&new);
-            !new.is_empty()
-        };
-        let deferred = Vec::from_iter(self.replays.attempts.keys().filter(&mut is_new));
+        let mut deferred = Vec::new();
+        let mut new = BTreeSet::new();
+        for sequence in self.replays.attempts.keys() {
+            let Some(sample) = spec.samples(sequence).first() else { continue };
+            let is_fresh = spec.earlier_writes(sequence).is_empty();
+            let last = sample.trial.deferred_requests().last().map(|request| (request, is_fresh));
+            if let Some(last) = last.filter(|it| !self.measured.contains(it)) {
+                new.insert(last);
+                deferred.push(sequence);
+            }
+        }
+        self.measured.extend(new);
         if spec.file.settle_ms > 0 || deferred.is_empty() {
             return None;
         }
@@ -59,7 +62,11 @@ impl Learning {
             }
             job
         };
-        let jobs = deferred.into_iter().map(job).collect();
+        let sequences = || deferred.iter().copied().cycle().map(job);
+        let at_once = sequences().take(deferred.len().max(rest::BACKLOG));
+        let staggered =
+            sequences().take(rest::BACKLOG).zip(1..).map(|(job, at)| job.after(rest::STAGGER * at));
+        let jobs = at_once.chain(staggered).collect();
         self.replays.attempts.clear();
         Some(Batch::OneAtATime(jobs))
     }
@@ -197,8 +204,11 @@ impl BatchSource for Learning {
                 file.host_hint()
             ));
         };
-        if let Some(unsteady) = Unsteady::find(&spec).filter(|_| self.terms.is_draft) {
-            return Err(unsteady.describe(&file));
+        if let Some(why) = Unsteady::find(&spec).map(|it| it.describe(&file)) {
+            if self.terms.is_draft {
+                return Err(why);
+            }
+            self.replays.session.warn(&format!("expect an undecided run: {why}"));
         }
         let reads = self.replays.session.reads();
         setups.retain(|it| spec.is_race_of_setups(it));

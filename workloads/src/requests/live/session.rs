@@ -107,6 +107,11 @@ impl Session {
         }
     }
 
+    /// Tells the user at once what the verdict will say.
+    pub(super) fn warn(&self, warning: &str) {
+        lock(&self.shared.news).push(format!("{}: {warning}", self.file.name));
+    }
+
     /// Lets the logs go on, because no login of this file will come.
     pub(super) fn forgo_login(&self) {
         lock(&self.state).until_login = None;

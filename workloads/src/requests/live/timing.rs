@@ -15,6 +15,8 @@ const FASTER: f64 = 0.995;
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// Each schedule waits several times for the jobs of its requests, so slower ones are not steered.
 const STEERED_SETTLE_MAX: Duration = Duration::from_secs(1);
+/// The share of the races of a request with the status 202 in which the other comes after that answer.
+const WITHIN_JOB: f64 = 0.4;
 /// A timer ends about this much too late.
 const TIMER_LAG: Duration = Duration::from_millis(1);
 
@@ -31,7 +33,8 @@ pub(super) enum Aim {
 }
 
 /// Orders the requests of a race, and returns how much later the second is sent. Some races begin together, some end
-/// together, and in the others the second begins anywhere within the first.
+/// together, and in the others the second begins anywhere within the first, or within its job. `settle`: how long a key
+/// waits for the effects of these requests.
 pub(super) fn arrange(
     steps: &mut [RequestStep; 2],
     aim: Aim,
@@ -46,6 +49,11 @@ pub(super) fn arrange(
         return RaceOffset::AtCall { call, usual: latency(steps[1]), settle };
     }
     let share = rng.below(100) as f64 / 100.0;
+    if steps.iter().any(|it| trials.defers(it.request)) && rng.chance(WITHIN_JOB) {
+        steps.sort_by_key(|it| !trials.defers(it.request));
+        // The wait is twice that of the slowest job, so most jobs end early in it.
+        return RaceOffset::Time(settle.mul_f64(share * share / 2.0));
+    }
     let draw = rng.below(10);
     if aim == Aim::Overlap || draw >= 6 {
         steps.sort_by_key(|&step| Reverse(latency(step)));

@@ -8,6 +8,7 @@ import sys
 import threading
 import time
 from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -297,6 +298,32 @@ welcome = signup
 def queued(key, row, verb, n):
     threading.Timer(0.6, total, [key, row, verb, n]).start()
     return 202, {}
+
+
+WORKER = ThreadPoolExecutor(1)
+
+
+def backlog(key, row, verb, n):
+    WORKER.submit(time.sleep, 0.06)
+    WORKER.submit(total, key, row, verb, n)
+    return 202, {}
+
+
+def render(key, row, verb, n):
+    """The job of `a` saves the whole row, long after its answer."""
+
+    def job():
+        with missing_lock(key):
+            seen = dict(row)
+            time.sleep(0.1)
+            row.update(seen, picture=n)
+
+    if verb == "a":
+        threading.Timer(0.05, job).start()
+        return 202, {}
+    with LOCKS[key]:
+        row["stock"] += 1
+    return 200, {}
 
 
 class Handler(BaseHTTPRequestHandler):
