@@ -36,11 +36,15 @@ pub(crate) fn last_output(home: &Path) -> Vec<String> {
     parts.concat()
 }
 
+/// So many bytes at the end of a log, without colours. A log that cannot be read is empty.
+fn tail(log: &Path, bytes: u64) -> String {
+    ordeal_os::text::without_colours(&ordeal_os::tail::of_file(log, bytes).unwrap_or_default())
+}
+
 /// The last lines of a log.
 pub(crate) fn last_lines(log: &Path) -> Vec<String> {
-    let text =
-        ordeal_os::text::without_colours(&ordeal_os::tail::of_file(log, LAST_BYTES).unwrap_or_default());
-    let mut lines: Vec<String> = text.lines().rev().take(LAST_LINES).map(last_frame).collect();
+    let mut lines: Vec<String> =
+        tail(log, LAST_BYTES).lines().rev().take(LAST_LINES).map(last_frame).collect();
     lines.reverse();
     lines
 }
@@ -48,8 +52,7 @@ pub(crate) fn last_lines(log: &Path) -> Vec<String> {
 /// The last line of a log that is not blank, if the log has grown beyond this length.
 pub(crate) fn last_line_after(log: &Path, bytes: u64) -> Option<String> {
     let new_bytes = log.metadata().ok()?.len().saturating_sub(bytes);
-    let text = ordeal_os::tail::of_file(log, new_bytes.min(LAST_BYTES)).ok()?;
-    ordeal_os::text::without_colours(&text).lines().map(last_frame).rfind(|line| !line.trim().is_empty())
+    tail(log, new_bytes.min(LAST_BYTES)).lines().map(last_frame).rfind(|line| !line.trim().is_empty())
 }
 
 /// What a terminal shows of a line that a progress bar has overwritten.
@@ -59,8 +62,7 @@ fn last_frame(line: &str) -> String {
 
 /// The last errors of these logs, each kind once; if they have none, their last lines.
 pub(crate) fn telling_lines(logs: impl Iterator<Item = PathBuf>) -> Vec<String> {
-    let ends = logs.filter_map(|log| ordeal_os::tail::of_file(&log, LAST_BYTES).ok());
-    let texts = Vec::from_iter(ends.map(|text| ordeal_os::text::without_colours(&text)));
+    let texts = Vec::from_iter(logs.map(|log| tail(&log, LAST_BYTES)));
     let last = |is_wanted: fn(&str) -> bool| {
         let mut shapes = HashSet::new();
         let mut lines = Vec::new();
