@@ -29,6 +29,8 @@ pub struct Properties {
     pub races_while_idle: bool,
     /// The lease of a lock, if it has one.
     pub lock_lease: Option<LockLease>,
+    /// The time without faults that it takes to test a promise which any fault suspends. The warm-up is longer by that.
+    pub quiet_ms: u64,
     /// Whether it judges the load by sending its requests again after the healing, and so needs its final reads.
     pub judges_by_replay: bool,
     /// The violations that its own file accepts, as `--known` names them.

@@ -81,6 +81,9 @@ fn resolve_with(request: &RunRequest, may_join: bool) -> Result<Resolved, PlanEr
     }
     notes.extend(requests::warnings(&plan, &*workload));
     check_promise(&*workload, &plan.promise)?;
+    if request.plan.is_none() && request.warmup.is_none() && system.defaults().warmup_ms.is_none() {
+        plan.warmup_ms = plan.warmup_ms.saturating_add(workload.properties(&plan).quiet_ms);
+    }
     let manifest = system.manifest().cloned();
     let named_disk = plan.settings.disk.or(manifest.as_ref().and_then(disk_of));
     let has_named_keys = request.keys.is_some() || manifest.is_some() && system.defaults().keys.is_some();

@@ -72,12 +72,17 @@ fn held_ms(plan: &Plan) -> Option<u64> {
     promised(plan, &REDELIVERY).parse().ok()
 }
 
+/// A queue may only forget to hide a job when it delivers it again.
+fn two_holds_ms(plan: &Plan) -> u64 {
+    held_ms(plan).unwrap_or(0).saturating_mul(2)
+}
+
 /// The workload.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Jobs;
 
 impl Workload for Jobs {
-    described_by_constants!(ACKS, REPEATS, REDELIVERY; SKEW; never_resent: vec!["take", "ack"]);
+    described_by_constants!(ACKS, REPEATS, REDELIVERY; SKEW; never_resent: vec!["take", "ack"]; quiet_ms = two_holds_ms);
 
     fn generator(&self, plan: &Plan) -> Box<dyn Generator> {
         Box::new(Load::new(plan, queues(plan)))

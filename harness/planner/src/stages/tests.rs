@@ -452,6 +452,14 @@ fn a_single_node_loses_the_connections_of_its_clients_only_if_they_route() {
 }
 
 #[test]
+fn the_warm_up_outlasts_two_holds_of_a_job() {
+    let queue = ("jobs", format!("client = ['true']\n{NODE}"));
+    let promise = "promise = { redelivery-ms = 10000 }";
+    assert_eq!(plan(&queue, promise, |_| {}).warmup_ms, 22_000);
+    assert_eq!(plan(&queue, &format!("{promise}\nwarmup = '3s'"), |_| {}).warmup_ms, 3_000);
+}
+
+#[test]
 fn network_stages_hit_the_links_of_clients_that_route() {
     let plan = plan(
         &("register", format!("nodes = 3\nclient = ['true']\nclient-routes = true\n{NODE}")),

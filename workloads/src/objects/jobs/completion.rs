@@ -50,8 +50,10 @@ const STAYS_FINISHED: Rule = Rule {
 const STAYS_HELD: Rule = Rule {
     sentence: "A job that was taken is not delivered again before `redelivery-ms`",
     anomalies: &["held-job-delivered"],
-    causes: &[Cause::Plain("two consumers read a job before either has claimed it")],
-    evidence: "job(s) taken without a fault",
+    causes: &[Cause::Plain(
+        "two consumers read a job before either has claimed it, or its timeout begins too early",
+    )],
+    evidence: "job(s) without a fault for that long",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[DELIVERED, REDELIVERED, ONLY_PUT])
     .with_optional(&[STAYS_FINISHED, STAYS_HELD])
@@ -157,28 +159,29 @@ fn check_holds<'a>(
     disturbances: &Disturbances,
     report: &mut Report,
 ) -> (usize, Excuse) {
-    let is_disturbed = disturbances.between();
+    let is_disturbed = disturbances.failures_between();
+    let held_ns = held_ms.saturating_mul(1_000_000);
     let mut chances = 0;
     let mut explained =
         Excuse::new(Ground::Allowed("A fault, a timeout or a restart can end a client's hold on a job"));
     for job in jobs.filter(|job| job.is_stored()) {
-        let has_cause = |first: OpRef<'_>, again: OpRef<'_>| {
-            let again_ns = ended_ns(again).max(ended_ns(first));
-            is_disturbed(job.put.map_or(0, |put| put.invoke.time), again_ns)
-                || disturbances.may_have_left(first.process(), first.index(), again_ns)
+        let may_end = |take: OpRef<'_>, by_ns: u64| {
+            is_disturbed(job.put.map_or(0, |put| put.invoke.time), by_ns)
+                || disturbances.may_have_left(take.process(), take.index(), by_ns)
         };
-        chances += usize::from(job.takes.first().is_some_and(|first| !has_cause(first, first)));
+        let lasts = |take: &OpRef<'_>| !may_end(take, ended_ns(take).saturating_add(held_ns));
+        chances += usize::from(job.takes.first().is_some_and(lasts));
         for pair in job.takes.windows(2) {
-            let apart_ns =
-                ended_ns(pair[0]).max(ended_ns(pair[1])) - pair[0].invoke.time.min(pair[1].invoke.time);
-            if apart_ns >= held_ms * 1_000_000 {
+            let both_ns = ended_ns(pair[0]).max(ended_ns(pair[1]));
+            let apart_ns = both_ns - pair[0].invoke.time.min(pair[1].invoke.time);
+            if apart_ns >= held_ns {
                 continue;
             }
             let number = pair[0].output().cloned().unwrap_or_default();
             let apart_ms = apart_ns.div_ceil(1_000_000);
             let clause =
                 format!("{} with job {number}, its second delivery within {apart_ms} ms", answered(pair[1]));
-            if has_cause(pair[0], pair[1]) || has_cause(pair[1], pair[0]) {
+            if pair.iter().any(|take| may_end(take, both_ns)) {
                 explained.note(|| clause);
             } else {
                 let message = format!("{clause}, although `redelivery-ms` is {held_ms}.");

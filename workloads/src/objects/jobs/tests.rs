@@ -119,7 +119,8 @@ fn a_held_job_goes_to_no_other_client_without_a_cause() {
     let check = |again_ms: u64, faults: Vec<Event>| {
         let line = |ms, f, input, output, client| Line::new(ms, f, input, output).on("a").by(client);
         let lines = [
-            line(10, "put", json!(1), json!(1), 0),
+            // A slow operation ends no hold.
+            line(10, "put", json!(1), json!(1), 2).until(600),
             line(20, "take", Value::Null, json!(1), 0),
             line(again_ms, "take", Value::Null, json!(1), 1),
             line(900, "ack", json!(1), json!(true), 1),
