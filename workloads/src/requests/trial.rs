@@ -125,6 +125,8 @@ pub(super) enum Purpose {
     Proof,
     /// It shows whether the service works again after faults.
     Probe,
+    /// It shows how long jobs take after the load.
+    Lag,
     /// It ends with a setup that meets a fault at a commit, or shows what that setup leaves without one.
     Creation,
 }
@@ -326,6 +328,10 @@ impl Trial {
     /// Whether a request was only accepted for later.
     pub(super) fn is_deferred(&self) -> bool {
         self.deferred_requests().next().is_some()
+    }
+
+    pub(super) fn measures_lag(&self) -> bool {
+        matches!(self.purpose, Purpose::Proof | Purpose::Lag) && !self.late.is_empty()
     }
 
     /// Those that have got the status 202.

@@ -171,12 +171,17 @@ impl<'t> Case<'t> {
     }
 
     /// Whether a write that needs the other one has succeeded while the job of that was pending, as a cancellation
-    /// does. No replay shows that state, and the pair does not count as tested in it.
+    /// does. No replay shows that state, and the pair does not count as tested in it. In the backlog of the load, the job
+    /// may also outlast the wait before a later write.
     pub(super) fn has_met_a_job(&self, spec: &Specification<'t>) -> bool {
         let needs_other = |it: &Write<'t>| {
             let alone = self.trial.sequence([it.exchange.step]);
             it.exchange.is_success() && !spec.samples(&alone).is_empty() && !spec.is_accepted(&alone)
         };
-        self.racing().any(|it| it.exchange.status() == Some(202)) && self.racing().any(needs_other)
+        let may_have_come_early = self.trial.purpose == Purpose::Load
+            && self.fit != Fit::WrongState
+            && self.writes.iter().any(|it| it.exchange.step.follows_race() && it.exchange.is_success());
+        self.racing().any(|it| it.exchange.status() == Some(202))
+            && (may_have_come_early || self.racing().any(needs_other))
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ordeal_core::Share;
 
 use super::masks::{Field, differing_fields, leaves};
-use crate::requests::trial::{Exchange, Purpose, Trial, Trials};
+use crate::requests::trial::{Exchange, Trial, Trials};
 
 /// The pauses between the reads that measure how late an effect comes. What still changes in the last one never rests.
 pub(in crate::requests) const PAUSES_MS: [u64; 8] = [25, 25, 50, 100, 200, 400, 800, 1_600];
@@ -29,15 +29,16 @@ fn series(trial: &Trial) -> impl Iterator<Item = Vec<&Exchange>> {
     series.into_values()
 }
 
-fn proofs(trials: &Trials) -> impl Iterator<Item = &Trial> {
-    trials.of_purpose(Purpose::Proof).filter(|it| !it.late.is_empty())
+/// The keys on which the lag was measured.
+pub(super) fn probes(trials: &Trials) -> impl Iterator<Item = &Trial> {
+    trials.all.iter().filter(|it| it.measures_lag())
 }
 
 /// The numbers that return to an earlier value on some key, as the time that a search took does. A word that returns,
 /// such as `running` after a restart, is the work of a job.
 fn flickering(trials: &Trials) -> BTreeSet<Field> {
     let mut fields = BTreeSet::new();
-    for reads in proofs(trials).flat_map(series) {
+    for reads in probes(trials).flat_map(series) {
         for (at, step) in reads.windows(2).enumerate() {
             let has_returned =
                 |field: &Field| reads[..at].iter().any(|earlier| !changed(earlier, step[1]).contains(field));
@@ -56,7 +57,7 @@ fn flickering(trials: &Trials) -> BTreeSet<Field> {
 pub(in crate::requests) fn wait_ms(trials: &Trials) -> u64 {
     let flickering = flickering(trials);
     let mut wait_ms = WAIT_MS_MIN;
-    for trial in proofs(trials) {
+    for trial in probes(trials) {
         let written_ns = trial.writes.last().or(trial.lead.last()).map_or(trial.began_ns, |it| it.ended_ns);
         for reads in series(trial) {
             let [.., before, last] = reads[..] else { continue };

@@ -10,7 +10,7 @@ use ordeal_core::{HttpStatus, Share};
 
 use super::masked::{Mismatch, mismatches, reverted_names};
 use super::masks::{Field, Hidden, MASKED, Mask, WORD, differences, differing_fields, leaves};
-use super::resets;
+use super::{resets, rest};
 use crate::requests::answer::with_strings;
 use crate::requests::exact::{self, Compact};
 use crate::requests::file::{Kind, RequestFile};
@@ -63,6 +63,8 @@ pub(in crate::requests) struct Specification<'t> {
     /// Whether keys disturb each other. Controls would then teach masks that hide the effects of the writes, so only
     /// replays and races on one key at a time count.
     pub(in crate::requests) needs_quiet: bool,
+    /// Whether replays wait for jobs, for a time that was measured.
+    pub(in crate::requests) has_measured_lag: bool,
     /// The statuses that controls have got in place of those of the replays.
     pub(super) under_load: BTreeSet<(usize, Option<u16>)>,
     /// The mismatches that need no race.
@@ -132,6 +134,7 @@ impl<'t> Specification<'t> {
             unstable: BTreeMap::new(),
             needs_quiet: disturbance.is_some(),
             disturbance,
+            has_measured_lag: rest::probes(trials).next().is_some(),
             under_load: BTreeSet::new(),
             unsteady: BTreeSet::new(),
             reverting: BTreeSet::new(),

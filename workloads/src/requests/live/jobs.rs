@@ -68,7 +68,7 @@ impl Member {
     fn next_batch(&mut self) -> Result<Option<Batch>, String> {
         let Some(mut source) = self.source.take() else { return Ok(None) };
         let trials = lock(&self.trials);
-        if self.deferral.is_zero() || trials.all.last().is_some_and(|it| it.purpose == Purpose::Proof) {
+        if self.deferral.is_zero() || trials.all.last().is_some_and(Trial::measures_lag) {
             self.deferral = Duration::from_millis(rest::wait_ms(&trials));
         }
         match source.next(&trials) {

@@ -32,6 +32,8 @@ const CALM_REPLAYS: usize = 3;
 const TRY_BATCHES_MAX: usize = 32;
 /// The pauses before keys are read again, while workers are still changing them.
 const REST_PAUSES_MS: [u64; 5] = [1_100, 2_000, 4_000, 8_000, 16_000];
+/// Keys with jobs are read when the first race is this old. Most queues have retried a job by then.
+const RETRY_TIME: Duration = Duration::from_secs(30);
 
 /// The steps before the faults, and those after the healing, in their order.
 #[derive(Clone, Copy)]
@@ -105,7 +107,9 @@ impl BatchSource for Judging {
             }
             Stage::Reads => self.read(trials, &spec).or_else(|| {
                 self.stage = Stage::Tours;
-                Some(Batch::AtOnce(Vec::new()))
+                // With the records of the load, jobs may take longer.
+                let sequences = if spec.has_measured_lag { &[probe][..] } else { &[] };
+                Some(self.replays.lag(Purpose::Lag, sequences))
             }),
             Stage::Tours => {
                 self.stage = Stage::Evidence;
@@ -258,20 +262,28 @@ impl Judging {
         (!has_tried || !is_late).then(|| Batch::OneAtATime((0..wanted).map(job).collect()))
     }
 
-    /// Reads the keys that have not been read since the healing.
+    /// Reads the keys that have not been read since the healing, and after the load all that have got the status 202.
     fn read(&mut self, trials: &Trials, spec: &Specification<'_>) -> Option<Batch> {
         let mut jobs = Vec::new();
         let is_control = |it: &Trial| it.purpose == spec.control_purpose() && !it.early.is_empty();
-        let is_unread = |it: &&Trial| {
-            (is_control(it) || case::is_judged(spec, it)) && case::late_reads(spec, it).is_none()
-        };
-        for trial in trials.all.iter().filter(is_unread) {
+        let is_compared = |it: &&Trial| is_control(it) || case::is_judged(spec, it);
+        let first_ns = trials.of_purpose(Purpose::Load).next().map_or(0, |it| it.began_ns);
+        let until_retries =
+            RETRY_TIME.saturating_sub(Duration::from_nanos(trials.now_ns.saturating_sub(first_ns)));
+        for trial in trials.all.iter().filter(is_compared) {
+            // A job may run again long after its key has come to rest.
+            let awaits_retry = matches!(self.stage, Stage::Reads)
+                && trial.is_deferred()
+                && !self.read_attempts.contains_key(&trial.key);
+            if !awaits_retry && case::late_reads(spec, trial).is_some() {
+                continue;
+            }
             if spec.file.settle_ms > 0 || trial.is_deferred() {
                 self.restless.0.insert(trial.key.clone());
             }
             let attempts = self.read_attempts.entry(trial.key.clone()).or_default();
             if *attempts <= READ_ATTEMPTS {
-                let pause = RETRY_PAUSE * *attempts as u32;
+                let pause = if awaits_retry { until_retries } else { RETRY_PAUSE * *attempts as u32 };
                 *attempts += 1;
                 jobs.push(self.read_everywhere(trial, pause));
             }

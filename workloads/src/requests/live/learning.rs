@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use ordeal_core::text::count;
 use ordeal_core::{ErrorKind, Rng};
 
-use super::batch::{Action, Batch, BatchSource, Job, reads};
+use super::batch::{Batch, BatchSource};
 use super::proof::{self, Proof};
 use super::replays::{Preparation, RETRY_PAUSE, Replays, SPARE_ATTEMPTS};
 use super::session::lacking;
@@ -15,9 +15,9 @@ use super::tour;
 use crate::requests::file::{Kind, Request};
 use crate::requests::judge::doubt::Unsteady;
 use crate::requests::judge::spec::Specification;
-use crate::requests::judge::{limits, rest, words};
+use crate::requests::judge::{limits, words};
 use crate::requests::terms::Terms;
-use crate::requests::trial::{Purpose, RequestStep, Role, Sequence, Trial, Trials};
+use crate::requests::trial::{Purpose, RequestStep, Sequence, Trial, Trials};
 
 pub(super) struct Learning {
     replays: Replays,
@@ -53,22 +53,10 @@ impl Learning {
         if spec.file.settle_ms > 0 || deferred.is_empty() {
             return None;
         }
-        let session = &self.replays.session;
-        let job = |sequence: &Sequence| {
-            let mut job = Job::in_order(session, Purpose::Proof, sequence, 0);
-            for pause_ms in rest::PAUSES_MS {
-                job.actions.push_back(Action::Wait(Duration::from_millis(pause_ms)));
-                job.actions.extend(reads(session, 0, Role::Late));
-            }
-            job
-        };
-        let sequences = || deferred.iter().copied().cycle().map(job);
-        let at_once = sequences().take(deferred.len().max(rest::BACKLOG));
-        let staggered =
-            sequences().take(rest::BACKLOG).zip(1..).map(|(job, at)| job.after(rest::STAGGER * at));
-        let jobs = at_once.chain(staggered).collect();
+        let batch = self.replays.lag(Purpose::Proof, &deferred);
         self.replays.attempts.clear();
-        Some(Batch::OneAtATime(jobs))
+        self.setup_attempts = 0;
+        Some(batch)
     }
 
     /// Sets up two keys, and proves with them that the writes are safe. Returns the next batch for that, if any.

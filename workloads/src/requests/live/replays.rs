@@ -4,16 +4,19 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use super::batch::{Batch, Job, Races};
+use super::batch::{Action, Batch, Job, Races, reads};
 use super::session::Session;
 use super::timing::Aim;
+use crate::requests::judge::rest;
 use crate::requests::judge::spec::Specification;
-use crate::requests::trial::{Purpose, Sequence, Trials};
+use crate::requests::trial::{Purpose, Role, Sequence, Trials};
 
 /// How many replays of one sequence may fail before it is given up.
 pub(super) const SPARE_ATTEMPTS: usize = 3;
 /// The pause before requests that have failed are sent again.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(300);
+/// A replay with jobs waits this much longer before it reads. One that has read too early would spoil the specification.
+const JOB_MARGIN: Duration = Duration::from_secs(1);
 /// In the load, so many races share one control.
 const RACES_PER_CONTROL: usize = 3;
 
@@ -47,7 +50,25 @@ impl Replays {
         let attempts = self.attempts.entry(sequence.clone()).or_insert(spec.samples(sequence).len());
         let place = *attempts % self.places;
         *attempts += 1;
-        (Job::in_order(&self.session, Purpose::Replay, sequence, place), place)
+        let job = Job::in_order(&self.session, Purpose::Replay, sequence, place);
+        let margin = if spec.has_measured_lag { JOB_MARGIN } else { Duration::ZERO };
+        (job.waiting(margin, |role, _| role == Role::Early), place)
+    }
+
+    /// Sends these sequences on enough keys to make a backlog, and reads until their state rests.
+    pub(super) fn lag(&self, purpose: Purpose, sequences: &[&Sequence]) -> Batch {
+        let job = |sequence: &&Sequence| {
+            let mut job = Job::in_order(&self.session, purpose, sequence, 0);
+            for pause_ms in rest::PAUSES_MS {
+                job.actions.push_back(Action::Wait(Duration::from_millis(pause_ms)));
+                job.actions.extend(reads(&self.session, 0, Role::Late));
+            }
+            job
+        };
+        let jobs = || sequences.iter().cycle().map(job);
+        let at_once = jobs().take(sequences.len().max(rest::BACKLOG));
+        let staggered = jobs().take(rest::BACKLOG).zip(1..).map(|(job, at)| job.after(rest::STAGGER * at));
+        Batch::OneAtATime(at_once.chain(staggered).collect())
     }
 
     pub(super) fn batch<'s>(

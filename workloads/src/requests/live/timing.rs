@@ -51,8 +51,8 @@ pub(super) fn arrange(
     let share = rng.below(100) as f64 / 100.0;
     if steps.iter().any(|it| trials.defers(it.request)) && rng.chance(WITHIN_JOB) {
         steps.sort_by_key(|it| !trials.defers(it.request));
-        // The wait is twice that of the slowest job, so most jobs end early in it.
-        return RaceOffset::Time(settle.mul_f64(share * share / 2.0));
+        // The wait is twice as long as the slowest job.
+        return RaceOffset::Time(settle.mul_f64(share / 2.0));
     }
     let draw = rng.below(10);
     if aim == Aim::Overlap || draw >= 6 {

@@ -176,13 +176,23 @@ fn a_service_that_answers_202_is_read_when_it_rests() {
     found("worker", SHOP).says("wrong-state");
     // The job of its write takes longer than that of its setup.
     beside("queued correct", SHOP, "ordeal target check --requests api.http --url $url").exits(0);
-    let with_quick_write = format!("{SHOP}### b\nPOST /{{{{key}}}}/b\n");
-    beside("render broken", &with_quick_write, "$audit --stop-at-violation").exits(1).says("`a` with `b`");
-    // The replays of its writes queue up behind one worker.
-    let writes = String::from_iter(('b'..='l').map(|it| format!("### {it}\nPOST /{{{{key}}}}/{it}/1\n")));
-    let check = "ordeal target check --requests api.http --url $url";
-    beside("backlog correct", &format!("{SHOP}{writes}"), check).exits(0);
     beside("worker broken", &SHOP.replace("/{{n}}", ""), "$audit")
         .exits(3)
         .says("the service may merge them");
+}
+
+#[test]
+#[ignore = "long"]
+fn replays_may_queue_up_behind_one_worker() {
+    let writes = String::from_iter(('b'..='l').map(|it| format!("### {it}\nPOST /{{{{key}}}}/{it}/1\n")));
+    let check = "ordeal target check --requests api.http --url $url";
+    beside("backlog correct", &format!("{SHOP}{writes}"), check).exits(0);
+}
+
+#[test]
+#[ignore = "long"]
+fn a_write_races_with_a_job_that_begins_after_its_answer() {
+    let requests = format!("{SHOP}### b\nPOST /{{{{key}}}}/b\n");
+    let audit = "ordeal run --requests api.http --url $url --stop-at-violation --out run";
+    beside("render broken", &requests, audit).exits(1).says("`a` with `b`");
 }
