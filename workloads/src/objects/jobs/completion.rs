@@ -165,15 +165,16 @@ fn check_holds<'a>(
     let mut explained =
         Excuse::new(Ground::Allowed("A fault, a timeout or a restart can end a client's hold on a job"));
     for job in jobs.filter(|job| job.is_stored()) {
+        let put_ns = job.put.map_or(0, |put| put.invoke.time);
         let may_end = |take: OpRef<'_>, by_ns: u64| {
-            is_disturbed(job.put.map_or(0, |put| put.invoke.time), by_ns)
-                || disturbances.may_have_left(take.process(), take.index(), by_ns)
+            is_disturbed(put_ns, by_ns) || disturbances.may_have_left(take.process(), take.index(), by_ns)
         };
         let lasts = |take: &OpRef<'_>| !may_end(take, ended_ns(take).saturating_add(held_ns));
         chances += usize::from(job.takes.first().is_some_and(lasts));
         for pair in job.takes.windows(2) {
             let both_ns = ended_ns(pair[0]).max(ended_ns(pair[1]));
-            let apart_ns = both_ns - pair[0].invoke.time.min(pair[1].invoke.time);
+            // A `take` may have waited for the job.
+            let apart_ns = both_ns.saturating_sub(put_ns.max(pair[0].invoke.time.min(pair[1].invoke.time)));
             if apart_ns >= held_ns {
                 continue;
             }

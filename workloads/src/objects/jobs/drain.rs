@@ -13,8 +13,8 @@ const EMPTY_TAKES: u64 = 3;
 /// The most operations of a node in a round, besides those for known jobs and queues, in case a queue never becomes empty.
 const SPARE_OPERATIONS: u64 = 1_000;
 
-/// How long a job may take to come back, once its queue no longer hides it.
-const REDELIVERY_SLACK: Duration = Duration::from_secs(30);
+/// How long a job may take to come back, once its queue no longer hides it. Many queues look for such jobs once a minute.
+const REDELIVERY_SLACK: Duration = Duration::from_secs(90);
 
 /// Whether this completion of an `ack` may have finished its job.
 pub(super) fn may_finish(completion: &Event) -> bool {

@@ -138,6 +138,23 @@ fn a_held_job_goes_to_no_other_client_without_a_cause() {
 }
 
 #[test]
+fn a_hold_does_not_begin_before_its_job_was_put() {
+    let line = |ms, f, input, output, client| Line::new(ms, f, input, output).on("a").by(client);
+    let lines = [
+        line(10, "take", Value::Null, json!(1), 0).until(410),
+        line(400, "put", json!(1), json!(1), 1),
+        line(600, "take", Value::Null, json!(1), 1),
+        line(610, "ack", json!(1), json!(true), 1),
+        line(FINAL_MS + 1, "take", Value::Null, Value::Null, 0),
+        line(FINAL_MS + 1, "take", Value::Null, Value::Null, 1),
+    ];
+    let obligations = vec![event(0, "info", "obligations", &json!(["faults"]))];
+    let history = by_hand::history(&lines, [obligations, settled()].concat());
+    let checker = completion_checker(Repeats::Never, Some(500));
+    assert_eq!(verdict_of(&checker, &history), found("held-job-delivered"));
+}
+
+#[test]
 fn a_client_that_has_ended_holds_no_job() {
     let check = |last_ms: u64| {
         let line = |ms, f, input, output, client| Line::new(ms, f, input, output).on("a").by(client);

@@ -47,9 +47,13 @@ impl<'t> Case<'t> {
         }
         let read = self.wrong_read(spec).filter(|it| it.exchange.is_success())?;
         let word = spec.new_word(&read.answer)?;
-        let is_announced = racing.iter().any(|it| spec.new_word(&spec.answer(it)) == Some(word.clone()))
-            && self.differences(spec).iter().any(|fields| fields.len() == 1);
-        (is_announced || racing.iter().any(|it| it.is_busy())).then_some(Ambiguity::NewWord(word))
+        // A job may notice the other write, and record that it has given up.
+        let may_report = |it: &&Exchange| {
+            it.status() == Some(202) || spec.new_word(&spec.answer(it)) == Some(word.clone())
+        };
+        let is_reported =
+            racing.iter().any(may_report) && self.differences(spec).iter().any(|fields| fields.len() == 1);
+        (is_reported || racing.iter().any(|it| it.is_busy())).then_some(Ambiguity::NewWord(word))
     }
 
     /// The orders that accept and refuse its writes as they were, each with the fields in which the state differs.

@@ -174,14 +174,20 @@ impl<'t> Case<'t> {
     /// does. No replay shows that state, and the pair does not count as tested in it. In the backlog of the load, the job
     /// may also outlast the wait before a later write.
     pub(super) fn has_met_a_job(&self, spec: &Specification<'t>) -> bool {
+        let Some(job) = self.racing().find(|it| it.exchange.status() == Some(202)) else { return false };
         let needs_other = |it: &Write<'t>| {
             let alone = self.trial.sequence([it.exchange.step]);
             it.exchange.is_success() && !spec.samples(&alone).is_empty() && !spec.is_accepted(&alone)
         };
+        // The state is that of the job alone, although the write was done, and has an effect after the job.
+        let is_undone = |it: &Write<'t>| {
+            self.fit == Fit::BothAccepted
+                && it.exchange.status() != Some(202)
+                && spec.has_effect(&self.trial.sequence([job.exchange.step, it.exchange.step]))
+        };
         let may_have_come_early = self.trial.purpose == Purpose::Load
             && self.fit != Fit::WrongState
             && self.writes.iter().any(|it| it.exchange.step.follows_race() && it.exchange.is_success());
-        self.racing().any(|it| it.exchange.status() == Some(202))
-            && (may_have_come_early || self.racing().any(needs_other))
+        may_have_come_early || self.racing().any(|it| needs_other(it) && !is_undone(it))
     }
 }

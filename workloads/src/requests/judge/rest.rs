@@ -10,7 +10,7 @@ use crate::requests::trial::{Exchange, Trial, Trials};
 
 /// The pauses between the reads that measure how late an effect comes. What still changes in the last one never rests.
 pub(in crate::requests) const PAUSES_MS: [u64; 8] = [25, 25, 50, 100, 200, 400, 800, 1_600];
-/// So many replays may wait for their jobs at once. The lag is measured with as many, because they may share one worker.
+/// So many jobs may be pending at once. The lag is measured with as many, because they may share one worker.
 pub(in crate::requests) const BACKLOG: usize = 8;
 /// As many keys again follow each other by this time, because a worker may only wake now and then.
 pub(in crate::requests) const STAGGER: Duration = Duration::from_millis(200);

@@ -114,7 +114,7 @@ pub(in crate::requests) struct Jobs {
     races: VecDeque<(usize, Races)>,
     /// The request that each client has in progress.
     open: HashMap<u64, Invocation>,
-    /// When the waits after the status 202 end, in the current batch of replays.
+    /// When the waits after the status 202 end. While there are many, no key begins.
     backlog: Vec<Instant>,
     /// The turn of the write that was given out last, if it is not an ordinary one.
     turn: Option<Turn>,
@@ -318,7 +318,8 @@ impl Generator for Jobs {
         while self.goes_on() {
             let now = Instant::now();
             self.backlog.retain(|end| *end > now);
-            let is_busy = !self.open.is_empty() || self.backlog.len() >= rest::BACKLOG;
+            let is_behind = self.backlog.len() >= rest::BACKLOG;
+            let is_busy = is_behind || !self.open.is_empty();
             if (self.overlap == Overlap::None && is_busy) || !lock(&self.shared.pace).is_due(now) {
                 return Next::Pending;
             }
@@ -328,6 +329,9 @@ impl Generator for Jobs {
                 lock(&self.shared.pace).send(now);
                 self.adopt(ask, &op);
                 return Next::Op(op);
+            }
+            if is_behind {
+                return Next::Pending;
             }
             if (self.overlap == Overlap::Any || self.jobs.is_empty()) && self.begin_race(place) {
                 continue;
@@ -380,7 +384,7 @@ impl Generator for Jobs {
         if file.named(&end.f).is_some_and(|request| request.kind != Kind::Read) {
             let is_deferred = status == Some(202);
             job.ready = job.ready.max(Instant::now() + member.wait(is_deferred));
-            if is_deferred && file.settle_ms == 0 && self.overlap == Overlap::None {
+            if is_deferred && file.settle_ms == 0 {
                 self.backlog.push(job.ready);
             }
         }

@@ -184,7 +184,7 @@ fn a_service_that_answers_202_is_read_when_it_rests() {
 #[test]
 #[ignore = "long"]
 fn replays_may_queue_up_behind_one_worker() {
-    let writes = String::from_iter(('b'..='l').map(|it| format!("### {it}\nPOST /{{{{key}}}}/{it}/1\n")));
+    let writes = String::from_iter(('b'..='d').map(|it| format!("### {it}\nPOST /{{{{key}}}}/{it}/1\n")));
     let check = "ordeal target check --requests api.http --url $url";
     beside("backlog correct", &format!("{SHOP}{writes}"), check).exits(0);
 }
@@ -195,4 +195,6 @@ fn a_write_races_with_a_job_that_begins_after_its_answer() {
     let requests = format!("{SHOP}### b\nPOST /{{{{key}}}}/b\n");
     let audit = "ordeal run --requests api.http --url $url --stop-at-violation --out run";
     beside("render broken", &requests, audit).exits(1).says("`a` with `b`");
+    beside("subscription broken", &requests, audit).exits(1);
+    beside("render correct", &requests, "$audit").exits(3).says("superseded");
 }

@@ -304,19 +304,22 @@ WORKER = ThreadPoolExecutor(1)
 
 
 def backlog(key, row, verb, n):
-    WORKER.submit(time.sleep, 0.06)
+    WORKER.submit(time.sleep, 0.08)
     WORKER.submit(total, key, row, verb, n)
     return 202, {}
 
 
 def render(key, row, verb, n):
-    """The job of `a` saves the whole row, long after its answer."""
+    """The job of `a` saves the whole row, long after its answer. A correct one says if the row has changed meanwhile."""
 
     def job():
-        with missing_lock(key):
-            seen = dict(row)
-            time.sleep(0.1)
-            row.update(seen, picture=n)
+        seen = dict(row)
+        time.sleep(0.1)
+        with LOCKS[key]:
+            if IS_BROKEN:
+                row.update(seen, picture="ready")
+            else:
+                row["picture"] = "ready" if row["stock"] == seen["stock"] else "superseded"
 
     if verb == "a":
         threading.Timer(0.05, job).start()
@@ -324,6 +327,17 @@ def render(key, row, verb, n):
     with LOCKS[key]:
         row["stock"] += 1
     return 200, {}
+
+
+def subscription(key, row, verb, n):
+    """The job of `a` ignores that `b` has cancelled it."""
+    with LOCKS[key]:
+        if ("state" in row) == (verb == "a"):
+            return 409, {}
+        row["state"] = "pending" if verb == "a" else "cancelled"
+    if verb == "a":
+        threading.Timer(0.15, row.update, [{"state": "active"}]).start()
+    return 202 if verb == "a" else 200, {}
 
 
 class Handler(BaseHTTPRequestHandler):
