@@ -29,9 +29,8 @@ const TIMEOUT_NS: (u64, u64) = (200_000_000, 1_000_000_000);
 #[derive(Debug, Default)]
 pub struct Disturbances {
     marks: Vec<Event>,
-    /// The periods of the operations whose outcome is unknown, and of the others that were slow.
-    unknown: Vec<(u64, u64)>,
-    slow: Vec<(u64, u64)>,
+    /// The periods of operations that were slow, or whose outcome is unknown.
+    troubles: Vec<(u64, u64)>,
     /// The index and the end of each client's last operation.
     last: FastMap<u64, (u64, u64)>,
     /// By client and index, the ends of the operations after which the next one failed, perhaps with its connection.
@@ -82,34 +81,33 @@ impl Disturbances {
         let previous = self.last.insert(op.process(), (op.index(), to_ns));
         // An operation without an input may wait for a message.
         let is_slow = !op.input().is_null() && to_ns.saturating_sub(from_ns) >= SLOW_NS;
-        if !matches!(op.kind(), EventKind::Ok | EventKind::Fail) {
-            self.unknown.push((from_ns, to_ns));
-        } else if is_slow {
-            self.slow.push((from_ns, to_ns));
+        if is_slow || !matches!(op.kind(), EventKind::Ok | EventKind::Fail) {
+            self.troubles.push((from_ns, to_ns));
         }
-        if op.kind() == EventKind::Fail {
+        let status = op.complete.and_then(|end| end.error_kind().status());
+        if op.kind() == EventKind::Fail && status.is_none_or(|it| it.0 >= 500) {
             self.before_failure.extend(previous.map(|(index, ended_ns)| ((op.process(), index), ended_ns)));
         }
     }
 
     /// Tells whether a repeat has a possible cause.
     pub fn explains(&self) -> impl Fn(&Repeat) -> bool + '_ {
-        let are_between = self.between(&self.slow);
+        let are_between = self.between(&self.troubles);
         move |repeat| are_between(repeat.sent_ns, repeat.again_ns) || self.is_due_to_client(repeat)
     }
 
-    /// Tells whether anything went wrong between two times, beyond being slow.
-    pub fn failures_between(&self) -> impl Fn(u64, u64) -> bool + use<> {
+    /// Tells whether the harness has caused or seen a fault between two times.
+    pub fn faults_between(&self) -> impl Fn(u64, u64) -> bool + use<> {
         self.between(&[])
     }
 
-    /// Tells whether a failure or one of these periods lies between two times. That is assumed in a history that does
+    /// Tells whether a fault or one of these periods lies between two times. That is assumed in a history that does
     /// not list its obligations: it is not known to record every fault, and its run did not promise a cause.
     fn between(&self, further: &[(u64, u64)]) -> impl Fn(u64, u64) -> bool + use<> {
         let timeline = Timeline::of(&self.marks);
         let records_faults = Obligation::Faults.is_recorded(&self.marks);
         let mut periods = Self::periods_of(&self.marks, &timeline);
-        periods.extend(self.unknown.iter().chain(further));
+        periods.extend(further);
         periods.sort_unstable();
         // Each end becomes the latest so far.
         for at in 1..periods.len() {

@@ -159,7 +159,7 @@ fn check_holds<'a>(
     disturbances: &Disturbances,
     report: &mut Report,
 ) -> (usize, Excuse) {
-    let is_disturbed = disturbances.failures_between();
+    let is_disturbed = disturbances.faults_between();
     let held_ns = held_ms.saturating_mul(1_000_000);
     let mut chances = 0;
     let mut explained =

@@ -119,7 +119,9 @@ fn a_held_job_goes_to_no_other_client_without_a_cause() {
     let check = |again_ms: u64, faults: Vec<Event>| {
         let line = |ms, f, input, output, client| Line::new(ms, f, input, output).on("a").by(client);
         let lines = [
-            // A slow operation ends no hold.
+            // No hold ends because an operation is slow or refused, or another client's has failed.
+            line(12, "put", json!(2), Value::Null, 3).ended("info"),
+            line(30, "put", json!(3), Value::Null, 0).refused(429),
             line(10, "put", json!(1), json!(1), 2).until(600),
             line(20, "take", Value::Null, json!(1), 0),
             line(again_ms, "take", Value::Null, json!(1), 1),

@@ -30,7 +30,12 @@ impl<'t> Case<'t> {
         }
         let racing: [_; 2] = Vec::from_iter(self.racing().map(|it| it.exchange)).try_into().ok()?;
         let may_be_merged = match self.fit {
-            Fit::AnswerOnly => return self.unheard_answer(spec).map(Ambiguity::NewWord),
+            Fit::AnswerOnly => {
+                return self
+                    .unheard_answer(spec)
+                    .or_else(|| self.unheard_number(spec))
+                    .map(Ambiguity::NewWord);
+            }
             Fit::WrongState => racing.iter().all(|it| it.status() == Some(202)),
             Fit::BothAccepted => requests[0].method == "PUT" || self.trial.shares_name(racing),
             _ => false,
@@ -76,6 +81,19 @@ impl<'t> Case<'t> {
             let is_list = fields.iter().any(|(_, path)| path.iter().any(|part| part == ITEMS));
             let is_unlike_all = differences.iter().all(|other| other.iter().any(|it| top(it) == top(first)));
             (is_list && is_unlike_all) || spec.new_word(&read.answer).is_some()
+        })
+    }
+
+    /// A number in a state that only a pending job excuses, which its field has in no replay. It may be a refund too many.
+    fn unheard_number(&self, spec: &Specification<'t>) -> Option<String> {
+        let read = self.wrong_read(spec)?;
+        let replays =
+            spec.first_samples().flat_map(|it| &it.trial.early).filter(|it| it.step == read.exchange.step);
+        let known = Vec::from_iter(replays.map(|it| leaves(&it.answer.body.value())));
+        leaves(&read.answer.value()).into_iter().find_map(|(path, values)| {
+            let is_known =
+                |value: &String| known.iter().any(|it| it.get(&path).is_some_and(|it| it.contains(value)));
+            values.into_iter().find(|value| value.parse::<f64>().is_ok() && !is_known(value))
         })
     }
 

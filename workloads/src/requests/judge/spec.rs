@@ -324,7 +324,7 @@ impl<'t> Specification<'t> {
     }
 
     /// One replay of each sequence.
-    fn first_samples(&self) -> impl Iterator<Item = &Sample<'t>> {
+    pub(super) fn first_samples(&self) -> impl Iterator<Item = &Sample<'t>> {
         self.samples.values().filter_map(|all| all.first())
     }
 

@@ -195,6 +195,14 @@ fn a_write_races_with_a_job_that_begins_after_its_answer() {
     let requests = format!("{SHOP}### b\nPOST /{{{{key}}}}/b\n");
     let audit = "ordeal run --requests api.http --url $url --stop-at-violation --out run";
     beside("render broken", &requests, audit).exits(1).says("`a` with `b`");
-    beside("subscription broken", &requests, audit).exits(1);
     beside("render correct", &requests, "$audit").exits(3).says("superseded");
+}
+
+#[test]
+#[ignore = "long"]
+fn a_pending_job_does_not_excuse_every_state() {
+    let requests = format!("{SHOP}### b\nPOST /{{{{key}}}}/b\n");
+    let audit = "ordeal run --requests api.http --url $url --stop-at-violation --out run";
+    beside("subscription broken", &requests, audit).exits(1);
+    beside("refund broken", &requests, audit).exits(3).says("No replay has shown `2`");
 }

@@ -340,6 +340,23 @@ def subscription(key, row, verb, n):
     return 202 if verb == "a" else 200, {}
 
 
+def refund(key, row, verb, n):
+    """`b` refunds what the job of `a` may not have charged yet."""
+
+    def charge():
+        if row["state"] == "paid":
+            row["stock"] -= 1
+
+    with LOCKS[key]:
+        if row.get("state") != (None if verb == "a" else "paid"):
+            return 409, {}
+        row["state"] = "paid" if verb == "a" else "cancelled"
+        row["stock"] += verb == "b"
+    if verb == "a":
+        threading.Timer(0.15, charge).start()
+    return 202 if verb == "a" else 200, {}
+
+
 class Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     wbufsize = -1
