@@ -30,7 +30,7 @@ fn planted(entry: &ObjectEntry) -> Vec<History> {
         let parameters = Parameters {
             operations: 60,
             clients: 2 + seed % 3,
-            open_per_million: if seed % 3 == 0 { 30_000 } else { 0 },
+            open_per_million: if seed.is_multiple_of(3) { 30_000 } else { 0 },
             values: if seed % 4 == 1 { 4 } else { 0 },
             violation: Some(violation),
             seed,
