@@ -50,9 +50,7 @@ const STAYS_FINISHED: Rule = Rule {
 const STAYS_HELD: Rule = Rule {
     sentence: "A job that was taken is not delivered again before `redelivery-ms`",
     anomalies: &["held-job-delivered"],
-    causes: &[Cause::Plain(
-        "two consumers read a job before either has claimed it, or its timeout begins too early",
-    )],
+    causes: &[Cause::Plain("two consumers claim one job, or its timeout begins too early")],
     evidence: "job(s) without a fault for that long",
 };
 pub(crate) const RULES: CheckerRules = CheckerRules::new(NAME, &[DELIVERED, REDELIVERED, ONLY_PUT])
