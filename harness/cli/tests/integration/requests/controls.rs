@@ -204,5 +204,5 @@ fn a_pending_job_does_not_excuse_every_state() {
     let requests = format!("{SHOP}### b\nPOST /{{{{key}}}}/b\n");
     let audit = "ordeal run --requests api.http --url $url --stop-at-violation --out run";
     beside("subscription broken", &requests, audit).exits(1);
-    beside("refund broken", &requests, audit).exits(3).says("No replay has shown `2`");
+    beside("uncharged broken", &requests, audit).exits(3).says("No replay has shown `2`");
 }

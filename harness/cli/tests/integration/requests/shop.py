@@ -340,7 +340,7 @@ def subscription(key, row, verb, n):
     return 202 if verb == "a" else 200, {}
 
 
-def refund(key, row, verb, n):
+def uncharged(key, row, verb, n):
     """`b` refunds what the job of `a` may not have charged yet."""
 
     def charge():
