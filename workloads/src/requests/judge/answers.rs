@@ -176,8 +176,9 @@ impl<'t> Case<'t> {
     pub(super) fn has_met_a_job(&self, spec: &Specification<'t>) -> bool {
         let Some(job) = self.racing().find(|it| it.exchange.status() == Some(202)) else { return false };
         let needs_other = |it: &Write<'t>| {
-            let alone = self.trial.sequence([it.exchange.step]);
-            it.exchange.is_success() && !spec.samples(&alone).is_empty() && !spec.is_accepted(&alone)
+            let mut firsts = self.samples(spec).into_iter().filter_map(|order| order.trial.writes.first());
+            it.exchange.is_success()
+                && firsts.any(|first| first.step == it.exchange.step && !first.is_success())
         };
         // The state is that of the job alone, although the write was done, and has an effect after the job.
         let is_undone = |it: &Write<'t>| {
